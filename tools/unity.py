@@ -48,7 +48,7 @@ class Unit(NamedTuple):
 def declared_names(text: str) -> set[str]:
     """Return the functions, variables, types and constants that a file defines. A few further names do no harm."""
     text = NO_DECLARATION.sub(lambda found: ";" if found[0].startswith("{") else " ", text)
-    names = {f"tag {tag}" for tag in re.findall(r"\b(?:struct|union|enum)\s+(\w+)\s*\{", text)}
+    names = {f"tag {tag}" for tag in re.findall(r"\b(?:struct|union|enum)\s+(\w+)\s*(?::\s*\w+\s*)?\{", text)}
     for constants in re.findall(r"\benum\b[^{};()]*\{([^}]*)\}", text):
         names.update(re.findall(r"(?:^|,)\s*(\w+)", constants))
     text = re.sub(r"\b(struct|union|enum)\s+\w+", r"\1", text)

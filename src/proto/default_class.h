@@ -5,6 +5,7 @@
 #ifndef PROTO_DEFAULT_CLASS_H
 #define PROTO_DEFAULT_CLASS_H
 
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -28,7 +29,7 @@ oclass_default_data_nr(enum class_rule rule, uint32_t rd_fac, uint32_t domain_nr
 		    {2, 20, 16}, {2, 12, 8}, {2, 8, 4},  {2, 4, 2},
 		    {3, 22, 16}, {3, 14, 8}, {3, 10, 4}, {3, 8, 4, CLASS_RULE_9}};
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (rows[i].rd_fac == rd_fac && domain_nr >= rows[i].domain_nr &&
 		    rule >= rows[i].since &&
 		    (rack_width == 0 || rows[i].data_nr + rd_fac <= rack_width))

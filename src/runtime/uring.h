@@ -32,11 +32,11 @@ int uring_probe(struct xs *xs);
  */
 int co_fn uring_readv(struct xs *xs, int fd, const struct iovec *iov, int iov_nr, uint64_t off,
 		      size_t *ret_bytes);
-int co_fn uring_writev(struct xs *xs, int fd, const struct iovec *iov, int iov_nr, uint64_t off,
-		       int rw_flags, size_t *ret_bytes);
+[[nodiscard]] int co_fn uring_writev(struct xs *xs, int fd, const struct iovec *iov, int iov_nr,
+				     uint64_t off, int rw_flags, size_t *ret_bytes);
 
 /* fdatasync (metadata = false) or fsync. */
-int co_fn uring_fsync(struct xs *xs, int fd, bool metadata);
+[[nodiscard]] int co_fn uring_fsync(struct xs *xs, int fd, bool metadata);
 
 /* fallocate(2) with its modes. */
 int co_fn uring_fallocate(struct xs *xs, int fd, int mode, uint64_t off, uint64_t len);

@@ -6,11 +6,10 @@
 
 #include <daos/common.h>
 
+#include "base/time_units.h"
 #include "client/dfs/names/whole.h"
 #include "toolkit/s3_wire/text.h"
 #include "runtime/os_clock.h"
-
-#define SECOND_NS 1000000000ULL
 
 enum { BLOCK_SIZES = 3 };
 

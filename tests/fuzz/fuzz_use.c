@@ -252,7 +252,7 @@ fuzz_use(void *arg)
 	vos_pool_settle(f->pool);
 	vos_pool_verify(f->pool);
 	vos_cont_close(f->cont);
-	vos_cont_destroy(f->pool, FUZZ_CONT);
+	(void)vos_cont_destroy(f->pool, FUZZ_CONT);
 	vos_pool_settle(f->pool);
 	crash_disk_power(f->disk, false);
 	vos_pool_close(f->pool);

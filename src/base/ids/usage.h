@@ -30,7 +30,7 @@ enum {
 };
 
 /* The quotas that an update asks to exceed (server/quota/README.md). */
-enum quota_excess { EXCEEDS_NONE, EXCEEDS_USERS, EXCEEDS_ALL };
+enum quota_excess : uint8_t { EXCEEDS_NONE, EXCEEDS_USERS, EXCEEDS_ALL };
 
 /* Return the object's project, or 0 if it has none. */
 static inline uint32_t

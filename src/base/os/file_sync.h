@@ -7,6 +7,6 @@
  * blocks the thread. It skips a directory that the caller may not read, and a file system that
  * cannot sync. Returns 0 or an errno value.
  */
-int file_sync(const char *path);
+[[nodiscard]] int file_sync(const char *path);
 
 #endif

@@ -1,6 +1,7 @@
 /* meson runs this with the machine's page size and with pages of 64 KiB. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -31,7 +32,7 @@ test_clear_keeps_neighbours(void **state)
 {
 	const size_t page = vmem_page_bytes(), size = 4 * page;
 	const size_t points[] = {0, 1, 4096, page - 1, page, page + 4096, 3 * page + 1, size};
-	const size_t nr = sizeof(points) / sizeof(points[0]);
+	const size_t nr = countof(points);
 	uint8_t *mem = vmem_map(size), *expected = malloc(size);
 
 	for (size_t i = 0; i < nr * nr; i++) {

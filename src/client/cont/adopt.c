@@ -2,6 +2,7 @@
 #include "client/cont/adopt.h"
 
 #include "base/err.h"
+#include "base/time_units.h"
 #include "client/cont/cont_internal.h"
 #include "client/event/event.h"
 #include "client/pool/pool.h"
@@ -67,7 +68,7 @@ tell_op(struct op *op, void *arg)
 	const struct telling *t = arg;
 
 	return pool_release_tell(op, t->pool, t->release,
-				 xs_now_fresh_ns(op->ctx->xs) + WAIT_S * 1000000000ull);
+				 xs_now_fresh_ns(op->ctx->xs) + WAIT_S * SECOND_NS);
 }
 
 static int

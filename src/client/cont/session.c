@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/time_units.h"
 #include "client/cont/cont_internal.h"
 #include "client/core/hold_watch.h"
 #include "client/event/event.h"
@@ -24,8 +25,6 @@
 #include "proto/deleg_defs.h"
 #include "proto/session.h"
 #include "runtime/fork_gen.h"
-
-#define MS 1000000ull
 
 enum {
 	MARGIN_MS = 1000,   /* the service counts silence in ticks */
@@ -64,9 +63,9 @@ answer_note_locked(struct cont_session *s, const Mgmt__SessionRep *rep, uint64_t
 	s->cap.len = CAP_BYTES;
 	cap_id(s->cap.cap, s->cap.id);
 	s->cap.renewed_nr++;
-	s->renew_ns = sent_ns + rep->cap_expire_ms * MS / 2;
+	s->renew_ns = sent_ns + rep->cap_expire_ms * MS_NS / 2;
 	if (silent_ms < SESSION_SILENT_MS)
-		s->sure_ns = sent_ns + (SESSION_SILENT_MS - silent_ms) * MS;
+		s->sure_ns = sent_ns + (SESSION_SILENT_MS - silent_ms) * MS_NS;
 	return 0;
 }
 
@@ -78,7 +77,7 @@ cont_silent_ranks(const struct cont *cont, uint64_t now_ns, uint32_t ret_ranks[C
 	for (uint32_t i = 0; i < CONT_SILENT_NR; i++) {
 		const uint64_t noted = cont->silent[i];
 
-		if (noted != 0 && (noted >> 32) * 1000 + SESSION_SILENT_MS > now_ns / MS)
+		if (noted != 0 && (noted >> 32) * 1000 + SESSION_SILENT_MS > now_ns / MS_NS)
 			ret_ranks[nr++] = (uint32_t)noted;
 	}
 	return nr;
@@ -157,7 +156,7 @@ session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *
 	joined = s->id == id && s->cap.len == 0;
 	due = s->id == id && now_ns >= s->renew_ns;
 	if (due)
-		s->renew_ns = now_ns + AGAIN_MS * MS;
+		s->renew_ns = now_ns + AGAIN_MS * MS_NS;
 	open = s->id == id;
 	*ret_cap = s->cap;
 	pthread_mutex_unlock(cont->lock);
@@ -166,7 +165,8 @@ session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *
 	if (joined)
 		rc = session_renew(op, cont, id, RELAY_LASTING_MS, 0, NULL);
 	else
-		(void)session_renew(op, cont, id, RELAY_LASTING_MS, now_ns + BRIEF_MS * MS, NULL);
+		(void)session_renew(op, cont, id, RELAY_LASTING_MS, now_ns + BRIEF_MS * MS_NS,
+				    NULL);
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(cont->lock);
@@ -238,7 +238,7 @@ session_open(struct op *op, struct cont *cont, uint64_t kinds, uint64_t deadline
 static bool
 asked_lately(const struct cont_session *s, uint64_t now_ns)
 {
-	return s->asked_ns != 0 && now_ns < s->asked_ns + ASK_AGAIN_MS * MS;
+	return s->asked_ns != 0 && now_ns < s->asked_ns + ASK_AGAIN_MS * MS_NS;
 }
 
 static int co_fn
@@ -266,7 +266,7 @@ session_get(struct op *op, struct cont *cont, uint64_t kinds, uint64_t *ret_id)
 			rc = session_renew(op, cont, id, 0, 0, NULL);
 		else
 			rc = opens ? session_open(op, cont, kinds, 0)
-				   : op_sleep(op, OPENING_MS * MS);
+				   : op_sleep(op, OPENING_MS * MS_NS);
 	}
 	return rc;
 }
@@ -274,7 +274,7 @@ session_get(struct op *op, struct cont *cont, uint64_t kinds, uint64_t *ret_id)
 uint64_t co_fn
 session_try(struct op *op, struct cont *cont)
 {
-	uint64_t until_ns = xs_now_ns(op->ctx->xs) + BRIEF_MS * MS;
+	uint64_t until_ns = xs_now_ns(op->ctx->xs) + BRIEF_MS * MS_NS;
 	struct cont_session *s = session_at(cont, 0);
 	int rc = 0;
 
@@ -285,7 +285,7 @@ session_try(struct op *op, struct cont *cont)
 		pthread_mutex_lock(cont->lock);
 		id = s->id;
 		if (id == 0 && (rc != 0 || now_ns >= until_ns))
-			s->try_ns = now_ns + AGAIN_MS * MS;
+			s->try_ns = now_ns + AGAIN_MS * MS_NS;
 		done = id != 0 || now_ns < s->try_ns;
 		opens = !done && s->opening_gen != fork_gen();
 		if (opens)
@@ -293,7 +293,7 @@ session_try(struct op *op, struct cont *cont)
 		pthread_mutex_unlock(cont->lock);
 		if (done)
 			return id;
-		rc = opens ? session_open(op, cont, 0, until_ns) : op_sleep(op, OPENING_MS * MS);
+		rc = opens ? session_open(op, cont, 0, until_ns) : op_sleep(op, OPENING_MS * MS_NS);
 	}
 }
 
@@ -309,7 +309,8 @@ session_check(struct op *op, struct cont *cont, uint64_t id)
 	ask = open && now_ns >= s->sure_ns && !asked_lately(s, now_ns);
 	pthread_mutex_unlock(cont->lock);
 	if (ask)
-		open = session_renew(op, cont, id, 0, now_ns + BRIEF_MS * MS, NULL) != -DER_EVICTED;
+		open =
+		    session_renew(op, cont, id, 0, now_ns + BRIEF_MS * MS_NS, NULL) != -DER_EVICTED;
 	return open ? 0 : -DER_EVICTED;
 }
 
@@ -328,7 +329,7 @@ opens_report_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + 2 * BRIEF_MS * MS;
+	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + 2 * BRIEF_MS * MS_NS;
 	for (int try = 0; rc == -DER_EVICTED && try < 2; try++) {
 		const struct cont_session *s = session_at(cont, SESSION_OF_OPENS);
 		const bool needless = s->id == 0 && c->report.map_ver == OPENS_NONE;
@@ -394,7 +395,7 @@ cont_session_abandon(struct op *op, struct cont *cont, uint64_t id)
 		s->id = s->asked_ns = 0;
 	}
 	pthread_mutex_unlock(cont->lock);
-	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + BRIEF_MS * MS;
+	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + BRIEF_MS * MS_NS;
 	rc = open ? session_fence(op, cont, id, true) : 0;
 	client_hold_drop(cont->client, &hold);
 	return rc;
@@ -431,7 +432,7 @@ ask_op(struct op *op, void *arg)
 		rc = cont_session_abandon(op, cont, a->token);
 	else if (a->what == ASK_REPORT)
 		rc = session_renew(op, cont, a->token, 0,
-				   xs_now_fresh_ns(op->ctx->xs) + BRIEF_MS * MS, a->report);
+				   xs_now_fresh_ns(op->ctx->xs) + BRIEF_MS * MS_NS, a->report);
 	else if (a->what == ASK_CHECK)
 		rc = session_check(op, cont, a->token);
 	else

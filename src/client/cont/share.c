@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/cont/cont_internal.h"
 #include "client/core/job_id.h"
 #include "client/lib/cont_private.h"
@@ -122,7 +123,7 @@ offer_make(struct client *client, const struct dc_connection *c, const uuid_t ke
 static int co_fn
 pause_op(struct op *op, void *ms)
 {
-	return op_sleep(op, *(uint32_t *)ms * 1000000ull);
+	return op_sleep(op, *(uint32_t *)ms * MS_NS);
 }
 
 int

@@ -17,6 +17,7 @@
 #include "base/ids/usage.h"
 #include "base/htable.h"
 #include "base/list.h"
+#include "base/time_units.h"
 #include "client/lib/delegation.h"
 #include "client/lib/for_dfs.h"
 #include "proto/leases.h"
@@ -100,8 +101,6 @@ enum {
 	DFS_SHARD_NR = 256,
 	DFS_BUDGET_SLOTS = 64,
 };
-
-#define MS_NS 1000000ULL
 
 /* Changes of this mount that take an inode from its entry (inode/opens.c). */
 struct leaving_slot {
@@ -197,7 +196,7 @@ struct dfs {
 };
 
 /* Where an inode is stored. */
-enum place_kind {
+enum place_kind : uint8_t {
 	AT_UNKNOWN, /* nothing is known of it but its id */
 	AT_NAME,    /* in the entry of its only name */
 	AT_SIDE,    /* in its side object, because it has had hard links */
@@ -296,9 +295,9 @@ struct dfs_inode {
 	daos_obj_id_t oid;
 	_Atomic uint32_t refs; /* the last goes under the lock */
 	uint16_t type;         /* S_IFMT bits */
-	uint8_t at;            /* enum place_kind */
-	bool gone;             /* the last look did not find it */
-	struct dfs_entry e;    /* the newest version known */
+	enum place_kind at;
+	bool gone;          /* the last look did not find it */
+	struct dfs_entry e; /* the newest version known */
 	struct measure measure;
 	struct body_version { /* of the last data of a small file that a serving mount has seen */
 		uint64_t inode_version; /* with which it was last seen, */

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/event/event.h"
 #include "client/lib/writes.h"
 
@@ -78,7 +79,7 @@ later_wait_op(struct op *op, void *arg)
 {
 	uint32_t ms = *(uint32_t *)arg;
 
-	op_left_wait(op, ms == 0 ? 0 : xs_now_fresh_ns(op->ctx->xs) + ms * 1000000ULL);
+	op_left_wait(op, ms == 0 ? 0 : xs_now_fresh_ns(op->ctx->xs) + ms * MS_NS);
 	return 0;
 }
 

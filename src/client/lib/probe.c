@@ -2,6 +2,7 @@
 #include "client/lib/probe.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -74,7 +75,7 @@ dc_mgmt_srv_version(uint32_t *major, uint32_t *minor, uint32_t *patch, char **ta
 		rc = op_run(NULL, probe_op, &p, sizeof(p));
 	}
 	daos_mgmt_put_sys_info(info);
-	for (size_t i = 0; rc == 0 && i < sizeof(parts) / sizeof(parts[0]); i++) {
+	for (size_t i = 0; rc == 0 && i < countof(parts); i++) {
 		*parts[i] = (uint32_t)strtoul(at, &at, 10);
 		at += *at == '.';
 	}

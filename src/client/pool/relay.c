@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/pool/pool.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
@@ -49,8 +50,8 @@ engine_call(struct op *op, struct pool *pool, uint64_t deadline_ns, struct rpc_c
 	struct rpc_peer *peer;
 	int rc = rank != NULL ? ctx_peer(op->ctx, rank->rank, rank->uri, 0, &peer) : -DER_UNREACH;
 
-	call->deadline_ns = now + CALL_MS * 1000000ull;
-	if (deadline_ns != 0 && deadline_ns < now + 2 * (CALL_MS * 1000000ull))
+	call->deadline_ns = now + CALL_MS * MS_NS;
+	if (deadline_ns != 0 && deadline_ns < now + 2 * (CALL_MS * MS_NS))
 		call->deadline_ns = now / 2 + deadline_ns / 2;
 	if (rc == 0)
 		rc = op_rpc(op, peer, call);

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "client/core/job_id.h"
 #include "client/pool/pool_internal.h"
 #include "proto/feature.h"
@@ -41,12 +42,12 @@ credential_await(struct op *op, uint64_t deadline_ns, Mgmt__Credential **ret_cre
 		    60000, LOG_LVL_ERR,
 		    "a handle of this process is closed, and daos_agent does not answer; start "
 		    "it, so that the handle can be opened again");
-		if (deadline_ns != 0 && now_ns + AGENT_PAUSE_MS * 1000000ull >= deadline_ns)
+		if (deadline_ns != 0 && now_ns + AGENT_PAUSE_MS * MS_NS >= deadline_ns)
 			return -DER_TIMEDOUT;
 		if (now_ns - begin_ns >= client_patience_ns(client))
 			return rc;
 		client_absence_nr++;
-		rc = op_sleep(op, AGENT_PAUSE_MS * 1000000ull);
+		rc = op_sleep(op, AGENT_PAUSE_MS * MS_NS);
 		if (rc != 0)
 			return rc;
 	}

@@ -8,6 +8,7 @@
 
 #include "base/ids/usage.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/cont/cont.h"
 #include "client/event/event.h"
 #include "client/pool/ask.h"
@@ -131,7 +132,7 @@ users_expire(struct cont *cont)
 		return;
 	for (uint32_t i = 0; i < CONT_USER_SLOTS; i++)
 		cont->user_projects[i] = 0;
-	cont->users_until_ns = now_ns + QUOTA_USER_LEASE_MS * 1000000ull;
+	cont->users_until_ns = now_ns + QUOTA_USER_LEASE_MS * MS_NS;
 }
 
 int

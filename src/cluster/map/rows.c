@@ -18,6 +18,7 @@
 #include "cluster/map/rows.h"
 
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -477,7 +478,7 @@ table_fill(const struct rings *t, struct table *table, uint32_t size)
 		quotas_set(&f);
 		if (f.plan->limit >= kept_limit || limit_enforce(&f))
 			kept_limit = f.plan->limit;
-		for (size_t i = 0; i < sizeof(stages) / sizeof(*stages); i++)
+		for (size_t i = 0; i < countof(stages); i++)
 			stage_run(&f, &stages[i]);
 	}
 	table->row_nr = f.row_nr;

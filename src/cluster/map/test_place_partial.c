@@ -4,6 +4,7 @@
  */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -131,7 +132,7 @@ step(struct history *h)
 		add_rank(h);
 	map = test_map_make(&h->tm);
 	for (uint32_t i = 0; pool_map_goal(map) != NULL && i < OBJ_NR; i++) {
-		for (size_t c = 0; c < sizeof(classes) / sizeof(classes[0]); c++) {
+		for (size_t c = 0; c < countof(classes); c++) {
 			struct oclass_shape shape;
 
 			assert_int_equal(oclass_shape(map, classes[c], false, &shape), 0);

@@ -1,6 +1,7 @@
 /* Version 3 of placement: the rules in README.md, on racks of equal and of unequal size. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -25,7 +26,7 @@ struct site {
 
 static const daos_oclass_id_t classes[] = {OC_RP_2G1,   OC_RP_3G1,   OC_RP_3GX,   OC_RP_4G1,
 					   OC_EC_2P1GX, OC_EC_4P2G1, OC_EC_4P2GX, OC_EC_8P2G1};
-enum { CLASS_NR = sizeof(classes) / sizeof(*classes) };
+enum { CLASS_NR = countof(classes) };
 
 static void
 site_init(struct site *s)
@@ -294,7 +295,7 @@ test_rows_through_extensions(void **state)
 		else
 			racks_add(&s, step - 3, step - 2, 8, 2);
 		after = test_map_make(&s.tm);
-		for (size_t c = 0; c < sizeof(of_one_group) / sizeof(*of_one_group); c++) {
+		for (size_t c = 0; c < countof(of_one_group); c++) {
 			const bool limit_falls = step == 8 && of_one_group[c] == OC_EC_4P2G1;
 
 			assert_true(needless_moves(before, after, of_one_group[c]) <
@@ -375,7 +376,7 @@ test_unequal_racks(void **state)
 	} rows[] = {
 	    {{13, 12, 12}, 2, 97}, {{12, 6, 6}, 2, 75}, {{8, 8, 4}, 2, 60}, {{10, 10, 1}, 3, 100}};
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		struct pool_map *map;
 		struct survey found;
 		struct site s;

@@ -1,6 +1,7 @@
 /* The invariants of version 2 of placement, beside version 1, and the stored vectors of both. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -144,7 +145,7 @@ compare(const char *change, const struct site *s, const struct pool_map *before,
 static void
 test_against_version_1(void **state)
 {
-	for (const struct site *s = sites; s < sites + sizeof(sites) / sizeof(*sites); s++) {
+	for (const struct site *s = sites; s < sites + countof(sites); s++) {
 		struct pool_map *first;
 		struct outcome loss;
 		struct test_map tm;
@@ -387,7 +388,7 @@ vectors_print(FILE *out, const char *title, const struct test_map *tm)
 	struct pool_map *map = test_map_make(tm);
 
 	fprintf(out, "# %s\n", title);
-	for (size_t c = 0; c < sizeof(classes) / sizeof(*classes); c++) {
+	for (size_t c = 0; c < countof(classes); c++) {
 		for (uint32_t flags = 0; flags <= (PLACE_BY_RANK | PLACE_VERSION_1); flags++)
 			vector_print(out, map, classes[c], flags, 0);
 		vector_print(out, map, classes[c], PLACE_VERSION_1, OID_FMT_PLACEMENT_MARK);

@@ -1,6 +1,7 @@
 /* Seats (README.md): an heir gets exactly the shards of the rank whose seat it takes. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ enum { RANK_NR = 36, TARGET_NR = 4, OBJECT_NR = 4000 };
 
 static const daos_oclass_id_t classes[] = {OC_S1,       OC_SX,       OC_RP_2G1,   OC_RP_3GX,
 					   OC_EC_2P1G1, OC_EC_4P2GX, OC_EC_16P2G1};
-enum { CLASS_NR = sizeof(classes) / sizeof(*classes) };
+enum { CLASS_NR = countof(classes) };
 
 static void
 ranks_add(struct test_map *tm, uint32_t nr)

@@ -34,9 +34,9 @@ struct rlog_ident {
  * Start from nothing: whatever PREFIX.* holds is removed. With conf, entry 1 of the log is that
  * configuration (a new group); without, the log is empty (a new member of an existing group).
  */
-int co_fn rlog_format(struct xs *xs, struct dev_dir *dir, const char *prefix,
-		      const struct rlog_ident *ident, const struct raft_configuration *conf,
-		      struct rlog **ret_log);
+[[nodiscard]] int co_fn rlog_format(struct xs *xs, struct dev_dir *dir, const char *prefix,
+				    const struct rlog_ident *ident,
+				    const struct raft_configuration *conf, struct rlog **ret_log);
 /* -DER_NONEXIST: no (completed) format here. -DER_CSUM: damaged, -DER_DF_INCOMPT: a later version.
  */
 int co_fn rlog_open(struct xs *xs, struct dev_dir *dir, const char *prefix, struct rlog **ret_log);
@@ -48,7 +48,7 @@ const struct rlog_ident *rlog_ident(const struct rlog *log);
 uint64_t rlog_term(const struct rlog *log);
 uint64_t rlog_vote(const struct rlog *log);
 /* Durable on return. */
-int co_fn rlog_meta_set(struct rlog *log, uint64_t term, uint64_t vote);
+[[nodiscard]] int co_fn rlog_meta_set(struct rlog *log, uint64_t term, uint64_t vote);
 
 /*
  * Everything for libraft's load(): memory from raft_malloc, the caller's afterwards. *ret_snap is
@@ -61,8 +61,8 @@ int co_fn rlog_load(struct rlog *log, struct raft_snapshot **ret_snap, raft_inde
  * Append entries at index_first, durable on return. If index_first is at or below the last entry,
  * that entry and those behind it are void; if it is more than one above it, the whole log is.
  */
-int co_fn rlog_append(struct rlog *log, uint64_t index_first, const struct raft_entry *entries,
-		      uint32_t entry_nr);
+[[nodiscard]] int co_fn rlog_append(struct rlog *log, uint64_t index_first,
+				    const struct raft_entry *entries, uint32_t entry_nr);
 uint64_t rlog_last(const struct rlog *log);       /* index of the last entry, 0 = none */
 uint64_t rlog_live_bytes(const struct rlog *log); /* in segments not yet removed */
 
@@ -70,7 +70,8 @@ uint64_t rlog_live_bytes(const struct rlog *log); /* in segments not yet removed
  * Store a snapshot and remove older ones and the segments it makes unnecessary; trailing entries
  * before its index are kept. trailing 0: the snapshot came from the leader, all entries are void.
  */
-int co_fn rlog_snap_save(struct rlog *log, const struct raft_snapshot *snap, uint32_t trailing);
+[[nodiscard]] int co_fn rlog_snap_save(struct rlog *log, const struct raft_snapshot *snap,
+				       uint32_t trailing);
 /* The newest one; -DER_NONEXIST. */
 int co_fn rlog_snap_load(struct rlog *log, struct raft_snapshot **ret_snap);
 /* From the next append on, record how far the log reaches. Release 6.0.0 cannot open it then. */

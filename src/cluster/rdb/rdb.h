@@ -59,8 +59,8 @@ bool rdb_is_leader(const struct rdb *rdb);
  * Commit and apply a command. Returns what apply returned, with its reply (freed by the caller), or
  * -DER_NOTLEADER (not here, or leadership was lost on the way: it may have been committed or not).
  */
-int co_fn rdb_propose(struct rdb *rdb, const void *cmd, size_t len, void **ret_reply,
-		      size_t *ret_len);
+[[nodiscard]] int co_fn rdb_propose(struct rdb *rdb, const void *cmd, size_t len, void **ret_reply,
+				    size_t *ret_len);
 /* What the state machine holds after this is at least as new as everything acknowledged before. */
 int co_fn rdb_barrier(struct rdb *rdb, bool lazy, uint64_t deadline_ns);
 

@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
+#include "base/time_units.h"
 #include "posix/preload/preload.h"
 
 enum { STACK_IOV_NR = 8 };
@@ -319,7 +320,7 @@ read_at(struct file *f, struct io *io, off_t off, bool may_pass)
 	struct dfs_ahead_read rd = {.obj = f->obj,
 				    .off = off,
 				    .len = (int64_t)io->bytes,
-				    .round_trip_ns = f->mount->state->round_trip_us * 1000ULL};
+				    .round_trip_ns = f->mount->state->round_trip_us * US_NS};
 	int err = 0;
 
 	if (off < 0 || off > LONG_MAX - (off_t)io->bytes ||

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
+#include <stdcountof.h>
 #include <sys/auxv.h>
 
 #include "base/os/compat.h"
@@ -51,7 +52,7 @@ guard_init(void)
 	static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
 
 	sigfillset(&deferred);
-	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+	for (size_t i = 0; i < countof(faults); i++)
 		sigdelset(&deferred, faults[i]);
 	page_bytes = (uintptr_t)getpagesize();
 	stack_top =
@@ -157,7 +158,7 @@ guard_give_up(void)
 
 	if (guard_current == NULL || sigpending(&pending) != 0)
 		return false;
-	for (size_t i = 0; i < sizeof(ending) / sizeof(ending[0]); i++) {
+	for (size_t i = 0; i < countof(ending); i++) {
 		int sig = ending[i].number;
 
 		if (!sigismember(&pending, sig) || sigismember(&guard_current->mask, sig) ||

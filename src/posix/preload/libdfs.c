@@ -1,6 +1,7 @@
 /* Loading libdfs. */
 #include <dlfcn.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/un.h>
@@ -95,7 +96,7 @@ load(const char *outcome)
 
 	libdfs.traced = has_profiler();
 	library = libdfs_open(RTLD_LAZY | (libdfs.traced ? RTLD_GLOBAL : RTLD_LOCAL));
-	for (size_t i = 0; library != NULL && i < sizeof(symbols) / sizeof(symbols[0]); i++) {
+	for (size_t i = 0; library != NULL && i < countof(symbols); i++) {
 		void *function = dlsym(libdfs.traced ? RTLD_DEFAULT : library, symbols[i].name);
 
 		memcpy(symbols[i].place, &function, sizeof(function));

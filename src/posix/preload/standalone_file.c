@@ -1,5 +1,6 @@
 /* Open files without a mount: their descriptors, data and streams. */
 #include <linux/capability.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/fsuid.h>
@@ -377,7 +378,7 @@ work_seek(struct target *t, struct call *c)
 	} else if (S_ISREG(t->obj->mode)) {
 		err = libdfs.dfs_get_size(t->dfs, t->obj, &found);
 	}
-	if (err != 0 || __builtin_add_overflow(off, (off_t)found, &off))
+	if (err != 0 || ckd_add(&off, off, (off_t)found))
 		return err != 0 ? err : EINVAL;
 	c->result = REAL(lseek)(c->fd, off, SEEK_SET);
 	return c->result < 0 ? errno : 0;

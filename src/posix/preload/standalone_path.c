@@ -3,6 +3,7 @@
  * another's changes. Outside the container the walk only follows the path's text, so a symbolic
  * link out there does not lead in.
  */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "posix/preload/standalone.h"
@@ -311,7 +312,7 @@ walk_past_descriptor(struct walk *w)
 {
 	static const char *const dirs[] = {"/proc/self/fd/", "/proc/thread-self/fd/", "/dev/fd/"};
 
-	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+	for (size_t i = 0; i < countof(dirs); i++) {
 		const size_t len = strlen(dirs[i]);
 		struct file *f;
 		char *end;

@@ -30,7 +30,7 @@ struct dir_view {
 };
 
 /* In the reply to an update, or to a fetch that has found nothing. */
-enum dir_advice {
+enum dir_advice : uint8_t {
 	DIR_ADVISED = 1 << 0,
 	DIR_OVER_BUDGET = 1 << 1, /* new files should store their data in their arrays */
 	DIR_WIDEN = 1 << 2,       /* this client should widen the directory */

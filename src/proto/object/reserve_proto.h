@@ -11,7 +11,7 @@
 
 enum { RESERVE_LEASE_MS = 30000, RESERVE_ACCOUNT_MAX = 128 };
 
-enum reserve_op {
+enum reserve_op : uint8_t {
 	/* Begin with this space, in place of the container's earlier reservation. -DER_NOSPACE. */
 	RESERVE_SPACE,
 	/* Add these accounts, if any. -DER_NONEXIST: the target has no such reservation. */
@@ -42,7 +42,7 @@ struct reserve_account {
 struct obj_reserve {
 	struct obj_head head;
 	uint64_t id; /* of the reservation; random */
-	uint8_t op;  /* enum reserve_op */
+	enum reserve_op op;
 	struct reserve_space space;
 	uint32_t account_nr;
 	struct reserve_account accounts[RESERVE_ACCOUNT_MAX];

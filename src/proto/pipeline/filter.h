@@ -27,7 +27,7 @@ enum {
 };
 
 /* These numbers are sent. */
-enum filter_op {
+enum filter_op : uint8_t {
 	FILTER_DKEY,
 	FILTER_AKEY,
 	FILTER_CONST,
@@ -54,7 +54,7 @@ enum filter_op {
 	FILTER_AVG,
 	FILTER_OP_NR,
 };
-enum filter_type {
+enum filter_type : uint8_t {
 	FILTER_U1,
 	FILTER_U2,
 	FILTER_U4,

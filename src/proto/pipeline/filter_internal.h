@@ -5,7 +5,7 @@
 #include "proto/pipeline/filter.h"
 
 /* What a tree yields. */
-enum filter_kind { KIND_UINT, KIND_INT, KIND_REAL, KIND_BYTES, KIND_BOOL, KIND_TOTAL };
+enum filter_kind : uint8_t { KIND_UINT, KIND_INT, KIND_REAL, KIND_BYTES, KIND_BOOL, KIND_TOTAL };
 
 union filter_value {
 	uint64_t u;
@@ -18,12 +18,12 @@ union filter_value {
 };
 
 struct filter_part {
-	uint8_t op;   /* enum filter_op */
-	uint8_t kind; /* enum filter_kind */
-	uint8_t type; /* enum filter_type, of a key or constant */
-	uint32_t end; /* index of the part after its tree */
-	uint32_t nr;  /* of operands, or of constants */
-	uint32_t idx; /* AKEY: of its iod, plus 1. CONST: of its first constant. */
+	enum filter_op op;
+	enum filter_kind kind;
+	enum filter_type type; /* of a key or constant */
+	uint32_t end;          /* index of the part after its tree */
+	uint32_t nr;           /* of operands, or of constants */
+	uint32_t idx;          /* AKEY: of its iod, plus 1. CONST: of its first constant. */
 	uint64_t off, len;
 };
 

@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/core/ms_endpoint.h"
 #include "net/fabric/carrier.h"
 #include "net/fabric/ip.h"
@@ -247,7 +248,7 @@ static void
 poll_after(struct keeper *k, uint32_t ms)
 {
 	if (k->look.heap_idx == 0)
-		xs_timer_arm(k->xs, &k->look, xs_now_ns(k->xs) + ms * 1000000ull);
+		xs_timer_arm(k->xs, &k->look, xs_now_ns(k->xs) + ms * MS_NS);
 }
 
 static void

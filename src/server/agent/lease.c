@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/hold_report.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
@@ -68,8 +69,7 @@ call(struct lease *lease, uint32_t opc, const ProtobufCMessage *req,
 	lease->call = (struct ms_handle){0};
 	lease->calling = true;
 	rc = ms_call_cancelable(lease->conn, opc, req, rep_desc, ret_rep,
-				xs_now_fresh_ns(lease->conf.xs) + CALL_MS * 1000000ull,
-				&lease->call);
+				xs_now_fresh_ns(lease->conf.xs) + CALL_MS * MS_NS, &lease->call);
 	lease->calling = false;
 	return rc;
 }
@@ -228,13 +228,13 @@ lease_run(void *arg)
 		rc = round_run(lease);
 		if (rc == 0) {
 			lease->told_nr = kick_nr;
-			next_ns += lease->renew_ms * 1000000ull;
+			next_ns += lease->renew_ms * MS_NS;
 		} else if (!lease->stopping) {
 			log_every(60000, LOG_LVL_WARN,
 				  "cannot renew the lease of this node: " ERR_F, ERR_P(rc));
 			lease->conn = NULL;
 			lease->empty_nr = 0;
-			next_ns = xs_now_fresh_ns(xs) + RETRY_MS * 1000000ull;
+			next_ns = xs_now_fresh_ns(xs) + RETRY_MS * MS_NS;
 		}
 		co_waitq_wake_all(&lease->stop_wq);
 		if (!lease->stopping && lease->kick_nr == kick_nr)
@@ -275,7 +275,7 @@ lease_kick(struct lease *lease)
 void co_fn
 lease_stop(struct lease *lease, uint32_t wait_ms)
 {
-	uint64_t deadline_ns = xs_now_fresh_ns(lease->conf.xs) + wait_ms * 1000000ull;
+	uint64_t deadline_ns = xs_now_fresh_ns(lease->conf.xs) + wait_ms * MS_NS;
 
 	while (lease->told_nr != lease->kick_nr && xs_now_fresh_ns(lease->conf.xs) < deadline_ns)
 		co_waitq_wait(&lease->stop_wq, deadline_ns);

@@ -13,6 +13,7 @@
 
 #include <sys/param.h>
 
+#include "base/time_units.h"
 #include "proto/object/ec_proto.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_group.h"
@@ -152,7 +153,7 @@ leaders_ask(struct ec_svc *svc, const struct cont_shard *cont, struct ec_shortag
 			    .cont = cont,
 			    .s = s,
 			    .m.target_id = cont->pool->self_id,
-			    .deadline_ns = xs_now_ns(svc->xs) + ASK_MS * 1000000ull};
+			    .deadline_ns = xs_now_ns(svc->xs) + ASK_MS * MS_NS};
 	struct co_group grp;
 
 	uuid_copy(q.m.pool, cont->pool->uuid);

@@ -17,6 +17,7 @@
 
 #include <sys/param.h>
 
+#include "base/time_units.h"
 #include "server/cont/cont_pins.h"
 #include "server/ec/ec_internal.h"
 #include "server/ec/ec_note.h"
@@ -90,7 +91,7 @@ array_search(struct search *s)
 	while (rc == 0 && (rc = next_find(s, VOS_LIST_RECX, &anchor, pin_visit)) == 0 && s->found) {
 		/* Ask the leader to release this hidden version. */
 		rc = ec_look_again(s->svc, s->cont, &s->at,
-				   xs_now_ns(s->svc->xs) + REQUEST_MS * 1000000ull, &parity);
+				   xs_now_ns(s->svc->xs) + REQUEST_MS * MS_NS, &parity);
 		if (rc == -DER_NONEXIST) /* the leader is about to aggregate it */
 			rc = 0;
 	}
@@ -169,7 +170,7 @@ class_skip(struct vos_anchor *anchor, daos_obj_id_t id)
 static bool co_fn
 slice_run(struct search *s)
 {
-	uint64_t until_ns = xs_now_ns(s->svc->xs) + SLICE_MS * 1000000ull;
+	uint64_t until_ns = xs_now_ns(s->svc->xs) + SLICE_MS * MS_NS;
 	daos_obj_id_t from = s->state.next;
 	struct vos_anchor anchor = {0};
 	int rc;
@@ -228,7 +229,7 @@ ec_unpin_step(struct ec_svc *svc, struct cont_shard *cont, uint64_t settled)
 
 	if (pins == NULL || (!pins->search.running && pins->destroyed == 0 && !pins->restarted))
 		return false;
-	if (xs_now_ns(svc->xs) < pins->destroyed_ns + LEADERS_KNOW_MS * 1000000ull)
+	if (xs_now_ns(svc->xs) < pins->destroyed_ns + LEADERS_KNOW_MS * MS_NS)
 		return true;
 	if (!pins->search.running)
 		search_begin(pins, cont->pool, settled);

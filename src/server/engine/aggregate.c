@@ -24,6 +24,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "cluster/map/interim.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_unpin.h"
@@ -58,7 +59,7 @@ somebody_may_lack(const struct target *t, const struct pool_shard *pool)
 	const struct pool_map *map = pool->map;
 
 	/* 0 means never, also on a machine that has just booted. */
-	if (heard_ns == 0 || xs_now_ns(t->xs) >= heard_ns + AGG_SILENT_MS * 1000000ull)
+	if (heard_ns == 0 || xs_now_ns(t->xs) >= heard_ns + AGG_SILENT_MS * MS_NS)
 		return true;
 	for (uint32_t i = 0; i < pool_map_record_nr(map); i++)
 		if (pool_map_record(map, i).lacks_unsure)
@@ -93,8 +94,8 @@ is_rebuilt(const struct pool_shard *pool)
 static uint64_t
 agg_below(const struct target *t, const struct pool_shard *pool)
 {
-	uint64_t below = hlc_from_ns(env_unstepped_ns(xs_env(t->xs), AGG_SETTLED_MS) -
-				     AGG_SETTLED_MS * 1000000ull);
+	uint64_t below =
+	    hlc_from_ns(env_unstepped_ns(xs_env(t->xs), AGG_SETTLED_MS) - AGG_SETTLED_MS * MS_NS);
 
 	for (uint32_t i = 0; pool->map != NULL && i < pool_map_record_nr(pool->map); i++) {
 		struct map_target other = pool_map_record(pool->map, i);
@@ -129,7 +130,7 @@ needs_sweep(const struct pool_shard *pool)
 static bool co_fn
 agg_sweep(struct target *t, struct cont_shard *cont)
 {
-	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * 1000000ull;
+	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * MS_NS;
 	struct vos_cont *vos;
 	bool more = true;
 	int rc;
@@ -140,7 +141,7 @@ agg_sweep(struct target *t, struct cont_shard *cont)
 	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {
 		if (!target_may_serve(t) || xs_now_ns(t->xs) >= until_ns)
 			return true;
-		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * 1000ull, &more);
+		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * US_NS, &more);
 		if (rc == 0 && more)
 			agg_step(t, cont->pool);
 	}
@@ -176,7 +177,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 			*ret_later = true; /* a rebuild has begun */
 			return false;
 		}
-		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
+		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * US_NS, &more);
 		if (rc == 0 && more)
 			agg_step(t, cont->pool);
 	}
@@ -274,7 +275,7 @@ agg_visit(struct target *t, struct cont_shard *cont)
 	cont->backlog.passed_ns = begin_ns;
 	cont->backlog.change_nr -= lacked ? 0 : change_nr;
 	if (viewed || pinned || cont->written_ns != written_ns ||
-	    begin_ns - written_ns <= AGG_SETTLED_MS * 1000000ull)
+	    begin_ns - written_ns <= AGG_SETTLED_MS * MS_NS)
 		return true;
 	cont_work_set(cont, CONT_DIRTY, lacked); /* then the next map wakes this */
 	return again;
@@ -327,7 +328,7 @@ compact_pick(struct pool_shard *shard, void *arg)
 static void co_fn
 compact_pool(struct target *t, struct pool_shard *pool)
 {
-	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * 1000000ull;
+	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * MS_NS;
 	bool more = true;
 	int rc = 0;
 
@@ -337,7 +338,7 @@ compact_pool(struct target *t, struct pool_shard *pool)
 			t->agg_urgent = true; /* after the others' turn */
 			break;
 		}
-		rc = vos_compact(pool->vos, AGG_BUDGET_US * 1000ull, false, &more);
+		rc = vos_compact(pool->vos, AGG_BUDGET_US * US_NS, false, &more);
 		if (rc == 0 && more)
 			agg_step(t, pool);
 	}
@@ -378,7 +379,7 @@ tell_pick(struct pool_shard *shard, void *arg)
 
 	if (tell->next == NULL &&
 	    (shard->frag_told_ns == 0 ||
-	     tell->now_ns - shard->frag_told_ns >= AGG_TELL_MS * 1000000ull) &&
+	     tell->now_ns - shard->frag_told_ns >= AGG_TELL_MS * MS_NS) &&
 	    pool_shard_reenter(shard) == 0)
 		tell->next = shard;
 }

@@ -19,6 +19,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/conversion.h"
 #include "runtime/io_thread.h"
 #include "server/engine/storage/devices.h"
@@ -40,7 +41,6 @@ enum {
 	ROOM_BYTES = 8 << 20, /* for a segment of the replica's log, and a copy of the state */
 	LOST_NAME_LEN = 256,
 };
-#define NS_PER_MS 1000000ull
 
 /* CHECK_BULK + t probes the bulk device of target t. */
 enum { CHECK_SPACE, CHECK_META_FILES, CHECK_BULK_FILES, CHECK_KEY, CHECK_META, CHECK_BULK };
@@ -249,7 +249,7 @@ probe(struct dev_watch *watch, enum dev_tier tier, int co_fn (*write)(void *arg)
 	uint64_t wrote_ns = watch->tiers[tier].wrote_ns;
 	int rc = 0;
 
-	if (wrote_ns != 0 && xs_now_ns(watch->xs) - wrote_ns < WROTE_MS * NS_PER_MS)
+	if (wrote_ns != 0 && xs_now_ns(watch->xs) - wrote_ns < WROTE_MS * MS_NS)
 		return MET__TROUBLE__NONE;
 	for (int i = 0; i < PROBE_NR; i++) {
 		uint64_t stall_ns = watch->tiers[tier].stall_ns;
@@ -257,7 +257,7 @@ probe(struct dev_watch *watch, enum dev_tier tier, int co_fn (*write)(void *arg)
 		rc = write(arg);
 		if (rc != -DER_IO && watch->tiers[tier].stall_ns == stall_ns)
 			return MET__TROUBLE__NONE;
-		co_sleep_ns(PROBE_PAUSE_MS * NS_PER_MS);
+		co_sleep_ns(PROBE_PAUSE_MS * MS_NS);
 	}
 	return rc == -DER_IO ? MET__TROUBLE__FAILS : MET__TROUBLE__STALLS;
 }
@@ -342,7 +342,7 @@ check_run(void *arg)
 	}
 	now = xs_now_ns(e->sys);
 	check->rest_until_ns =
-	    now + MIN(REST_FACTOR * (now - check->begin_ns), REST_MAX_MS * NS_PER_MS);
+	    now + MIN(REST_FACTOR * (now - check->begin_ns), REST_MAX_MS * MS_NS);
 	check->running = false;
 	co_waitq_wake_all(&e->checks->ended);
 	engine_helper_end(e);
@@ -385,7 +385,7 @@ static bool
 is_overdue(const struct check *check)
 {
 	return check->running &&
-	       xs_now_ns(check->engine->sys) - check->begin_ns >= OVERDUE_MS * NS_PER_MS;
+	       xs_now_ns(check->engine->sys) - check->begin_ns >= OVERDUE_MS * MS_NS;
 }
 
 static bool
@@ -400,7 +400,7 @@ any_pending(const struct engine_checks *c)
 void co_fn
 engine_checks_await(struct engine *e)
 {
-	uint64_t until = xs_now_ns(e->sys) + AWAIT_MS * NS_PER_MS;
+	uint64_t until = xs_now_ns(e->sys) + AWAIT_MS * MS_NS;
 
 	while (any_pending(e->checks) && co_waitq_wait(&e->checks->ended, until) == 0)
 		;
@@ -409,9 +409,9 @@ engine_checks_await(struct engine *e)
 static Met__Trouble
 trouble_of(const struct check *check, bool keeps_stalling)
 {
-	bool unexplained = is_overdue(check) && xs_now_ns(check->engine->sys) - check->begin_ns >=
-						    drive_work_ns(check) - check->work_ns +
-							DEV_WATCH_SLOW_MS * NS_PER_MS;
+	bool unexplained = is_overdue(check) &&
+			   xs_now_ns(check->engine->sys) - check->begin_ns >=
+			       drive_work_ns(check) - check->work_ns + DEV_WATCH_SLOW_MS * MS_NS;
 
 	return unexplained || keeps_stalling ? MET__TROUBLE__STALLS : check->trouble;
 }
@@ -454,7 +454,7 @@ engine_checks_beat(struct engine *e, Mgmt__HeartbeatReq *req)
 
 	if (has_size_of_device(e, DEV_TIER_META) || has_size_of_device(e, DEV_TIER_BULK))
 		check_start(&c->all[CHECK_SPACE]);
-	if (files->begin_ns == 0 || xs_now_ns(e->sys) - files->begin_ns >= UNASKED_MS * NS_PER_MS)
+	if (files->begin_ns == 0 || xs_now_ns(e->sys) - files->begin_ns >= UNASKED_MS * MS_NS)
 		check_start(files);
 	req->unfit_for_replica = meta_is_full(c) || c->lost[DEV_TIER_META][0] != '\0';
 	req->listed = e->conf.listed;

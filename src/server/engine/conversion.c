@@ -8,6 +8,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 
 enum { LEVEL_ASK_MS = 30000 };
@@ -16,8 +17,7 @@ static int co_fn
 level_ask(struct engine *e, uint32_t opc, const ProtobufCMessage *req,
 	  const ProtobufCMessageDescriptor *desc, void *ret_rep)
 {
-	return ms_call(e->ms, opc, req, desc, ret_rep,
-		       xs_now_ns(e->sys) + LEVEL_ASK_MS * 1000000ull);
+	return ms_call(e->ms, opc, req, desc, ret_rep, xs_now_ns(e->sys) + LEVEL_ASK_MS * MS_NS);
 }
 
 static int co_fn

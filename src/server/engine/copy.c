@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "runtime/io_thread.h"
@@ -111,7 +112,7 @@ page_ask(const Rec__CopyGetReq *req, Rec__CopyGetRep **ret_rep, void *arg)
 	struct engine *e = arg;
 
 	return ms_call(e->ms, OPC_MS_COPY_GET, &req->base, &rec__copy_get_rep__descriptor,
-		       (ProtobufCMessage **)ret_rep, xs_now_ns(e->sys) + FETCH_MS * 1000000ull);
+		       (ProtobufCMessage **)ret_rep, xs_now_ns(e->sys) + FETCH_MS * MS_NS);
 }
 
 struct checking {
@@ -170,7 +171,7 @@ news_pause(struct engine *e)
 	struct engine_copy *c = &e->copy;
 
 	while (!e->stopping && !c->map_due && xs_now_ns(e->sys) < c->news_after_ns)
-		life_sleep(e, MIN(c->news_after_ns, xs_now_ns(e->sys) + POLL_MS * 1000000ull));
+		life_sleep(e, MIN(c->news_after_ns, xs_now_ns(e->sys) + POLL_MS * MS_NS));
 	c->map_due = false;
 }
 
@@ -181,7 +182,7 @@ retry_pause(struct engine *e, int rc)
 		log_every(60000, LOG_LVL_WARN,
 			  "cannot keep a copy of the management service's state: " ERR_F,
 			  ERR_P(rc));
-	life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
+	life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * MS_NS);
 }
 
 static void co_fn
@@ -330,14 +331,14 @@ engine_retire_replica(struct engine *e, uint64_t generation, bool for_good)
 static int co_fn
 copy_await(struct engine *e, const Rec__CopyDueReq *req)
 {
-	const uint64_t until_ns = xs_now_ns(e->sys) + STORE_MS * 1000000ull;
+	const uint64_t until_ns = xs_now_ns(e->sys) + STORE_MS * MS_NS;
 	const int rc = engine_helper_begin(e);
 
 	if (rc != 0)
 		return rc;
 	while (e->copy.renews && (e->copy.term != req->term || e->copy.index < req->index) &&
 	       !e->stopping && xs_now_ns(e->sys) < until_ns)
-		life_sleep(e, xs_now_ns(e->sys) + POLL_MS * 1000000ull);
+		life_sleep(e, xs_now_ns(e->sys) + POLL_MS * MS_NS);
 	engine_helper_end(e);
 	return 0;
 }

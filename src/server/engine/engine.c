@@ -328,7 +328,7 @@ stop_sys(struct engine *e, bool life)
 	/* This also stores the newest marks. If it fails, the next start waits a little. */
 	if (whole || e->mark != 0) {
 		e->sb->closing = e->sb->features != 0;
-		sb_write(e->sb);
+		(void)sb_write(e->sb);
 	}
 	engine_mirror_stop(e);
 	sb_close(steal_ptr(e->sb));

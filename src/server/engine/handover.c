@@ -12,6 +12,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 
 enum { TELL_MS = 1000 };
@@ -52,7 +53,7 @@ life_hand_over(struct engine *e)
 		req.incarnation = e->incarnation;
 		req.left = true;
 		rc = ms_call(e->ms, OPC_MS_RANK_DIED, &req.base, NULL, NULL,
-			     xs_now_ns(e->sys) + TELL_MS * 1000000ull);
+			     xs_now_ns(e->sys) + TELL_MS * MS_NS);
 		if (rc != 0)
 			log_note("the management service was not told of the stop: " ERR_F,
 				 ERR_P(rc));

@@ -1,10 +1,11 @@
 /* Silent ranks, for each pool: see heard.h. */
+#include "base/time_units.h"
 #include "server/engine/heard.h"
 
 static uint64_t
 before(uint64_t ns, uint32_t seconds)
 {
-	return seconds * 1000000000ull < ns ? ns - seconds * 1000000000ull : 0;
+	return seconds * SECOND_NS < ns ? ns - seconds * SECOND_NS : 0;
 }
 
 void

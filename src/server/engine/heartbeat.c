@@ -587,7 +587,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		return rc == -DER_STALE ? BEAT_MORE : BEAT_FAILED;
 	take_uris(e, rep->replica_uris, rep->n_replica_uris, &changed);
 	if (changed)
-		sb_write(e->sb); /* only a help for the next start */
+		(void)sb_write(e->sb); /* only a help for the next start */
 	if (!draining)
 		news_taken(e, rep->sys_version, rep->news_pos);
 	if (rep->more)

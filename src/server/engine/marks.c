@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "server/engine/storage/mirror.h"
 #include "server/engine/storage/stamps.h"
@@ -64,7 +65,7 @@ telling_run(void *arg)
 		req.incarnation = e->incarnation;
 		req.storage = &report;
 		(void)ms_call(e->ms, OPC_MS_STORAGE_MARK, &req.base, NULL, NULL,
-			      xs_now_ns(e->sys) + HEARTBEAT_MS * 1000000ull);
+			      xs_now_ns(e->sys) + HEARTBEAT_MS * MS_NS);
 	}
 	atomic_store(&e->telling_mark, false);
 	engine_helper_end(e);
@@ -89,11 +90,10 @@ target_mark_soon(struct target *t)
 
 	if (!atomic_load_explicit(&e->wrote, memory_order_relaxed))
 		atomic_store(&e->wrote, true);
-	if (now < last + COARSE_MS * 1000000ull)
+	if (now < last + COARSE_MS * MS_NS)
 		return;
 	atomic_store(&e->wrote_ns, now);
-	if (now < last + PAUSE_MS * 1000000ull || t->stopping ||
-	    atomic_exchange(&e->telling_mark, true))
+	if (now < last + PAUSE_MS * MS_NS || t->stopping || atomic_exchange(&e->telling_mark, true))
 		return;
 	e->telling_msg.fn = telling_arrived;
 	xs_post(e->sys, &e->telling_msg);

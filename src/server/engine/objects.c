@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cluster/map/class_shape.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -122,8 +123,7 @@ overhead_count(struct target *t, void *arg)
 {
 	struct overhead_work *w = arg;
 	const struct held_question q = {w->req->snaps_version, w->req->oldest_snap,
-					w->req->newest_snap,
-					xs_now_ns(t->xs) + COUNT_MS * 1000000ull};
+					w->req->newest_snap, xs_now_ns(t->xs) + COUNT_MS * MS_NS};
 	struct cont_shard *cont;
 	bool partial = true;
 	uint64_t bytes = 0;

@@ -22,6 +22,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/leases.h"
 #include "proto/msg.h"
 #include "proto/object/obj_groups.h"
@@ -111,7 +112,7 @@ parted_tell(void *arg)
 	req.groups = b->parted_groups;
 	req.n_groups = b->parted_nr;
 	return ms_call(e->ms, OPC_MS_LOSS_PARTED, &req.base, NULL, NULL,
-		       xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
+		       xs_now_ns(e->sys) + LEASE_MS * MS_NS);
 }
 
 static int co_fn

@@ -23,6 +23,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/rpc/rpc_stuck.h"
 #include "proto/opcodes.h"
 
@@ -71,7 +72,7 @@ echo(struct probe *p, size_t len)
 	struct rpc_call call = {.opc = OPC_ENG_ECHO,
 				.body = &body,
 				.body_nr = 1,
-				.deadline_ns = xs_now_ns(e->sys) + PROBE_MS * 1000000ull};
+				.deadline_ns = xs_now_ns(e->sys) + PROBE_MS * MS_NS};
 	struct rpc_peer *peer;
 	int rc = e->stopping ? -DER_CANCELED : rpc_peer_get(e->ep, p->uri, &peer);
 
@@ -181,7 +182,7 @@ static void
 probe_in_turn(struct reach *r)
 {
 	const struct engine *e = r->engine;
-	uint64_t turn = env_real_ns(e->env) / (ROUTINE_MS * 1000000ull);
+	uint64_t turn = env_real_ns(e->env) / (ROUTINE_MS * MS_NS);
 	const struct pool_map *map = e->map_nr > 0 ? e->maps[turn % e->map_nr] : NULL;
 	uint32_t nr = map != NULL ? pool_map_rank_nr(map) : 0, own, target;
 	const struct map_rank *other;
@@ -242,7 +243,7 @@ probe_doubted(struct reach *r, uint64_t key)
 static bool
 is_recent(const struct engine *e, uint64_t at_ns, uint32_t ms)
 {
-	return at_ns != 0 && xs_now_ns(e->sys) - at_ns < ms * 1000000ull;
+	return at_ns != 0 && xs_now_ns(e->sys) - at_ns < ms * MS_NS;
 }
 
 /* An engine that is merely cut off from the service has nothing to say about the others. */

@@ -19,13 +19,12 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "proto/quota.pb-c.h"
 #include "proto/relay.pb-c.h"
 #include "runtime/answers.h"
 #include "server/engine/engine_internal.h"
-
-#define MS 1000000ull
 
 enum {
 	CALL_MS = LEASE_MS,
@@ -48,7 +47,7 @@ service_call(const struct asking *a, ProtobufCMessage **ret_rep)
 	if (a->e->ms == NULL)
 		return -DER_AGAIN;
 	return ms_call(a->e->ms, a->opc, a->req, a->rep_desc, ret_rep,
-		       xs_now_ns(a->e->sys) + CALL_MS * MS);
+		       xs_now_ns(a->e->sys) + CALL_MS * MS_NS);
 }
 
 static int co_fn
@@ -77,7 +76,7 @@ question_of(struct asking *a, const struct key *key, size_t body_len, const uuid
 	    uint32_t max_age_ms)
 {
 	uint64_t now = xs_now_ns(a->e->sys);
-	uint64_t age_ns = (max_age_ms < AGE_MAX_MS ? max_age_ms : AGE_MAX_MS) * MS;
+	uint64_t age_ns = (max_age_ms < AGE_MAX_MS ? max_age_ms : AGE_MAX_MS) * MS_NS;
 
 	return (struct question){.key = key,
 				 .key_len = offsetof(struct key, body) + body_len,

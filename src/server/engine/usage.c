@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_group.h"
@@ -357,7 +358,7 @@ static bool
 is_idle(const struct engine *e, const struct account *a)
 {
 	return list_empty(&a->waiters) && (a->lent[QUOTA_BYTES] | a->lent[QUOTA_FILES]) == 0 &&
-	       (!has_limit(a) || xs_now_ns(e->sys) - a->drawn_ns > IDLE_MS * 1000000ull);
+	       (!has_limit(a) || xs_now_ns(e->sys) - a->drawn_ns > IDLE_MS * MS_NS);
 }
 
 /* Every report names all allowances, so that the service can cut them as room gets scarce. */
@@ -422,7 +423,7 @@ grant_take(struct engine *e, struct account *a, const Quota__Account *sent, cons
 	}
 	a->version = g->version;
 	a->blocked = g->blocked;
-	a->most_until_ns = g->most != NULL ? xs_now_ns(e->sys) + REFUSAL_MS * 1000000ull : 0;
+	a->most_until_ns = g->most != NULL ? xs_now_ns(e->sys) + REFUSAL_MS * MS_NS : 0;
 	co_waitq_wake_all(&a->granted);
 }
 
@@ -512,7 +513,7 @@ page_send(struct engine *e, struct page *p, uint64_t round)
 	req.fills = p->pool_list;
 	req.n_fills = nr <= PAGE_ACCOUNTS / 2 ? p->pool_nr : 0;
 	rc = ms_call(e->ms, OPC_MS_USAGE_REPORT, &req.base, &quota__report_rep__descriptor,
-		     (ProtobufCMessage **)&rep, xs_now_fresh_ns(e->sys) + CALL_MS * 1000000ull);
+		     (ProtobufCMessage **)&rep, xs_now_fresh_ns(e->sys) + CALL_MS * MS_NS);
 	if (rc == 0 && !rep->want_whole) {
 		page_answered(e, p, nr, rep);
 	} else {

@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/recovery/image.h"
 
@@ -78,7 +79,7 @@ peer_ask_run(void *arg)
 	struct peer *p = arg;
 	struct engine *e = p->e;
 	struct vetting *v = e->vetting;
-	uint64_t deadline_ns = xs_now_ns(e->sys) + ASK_PEER_MS * 1000000ull;
+	uint64_t deadline_ns = xs_now_ns(e->sys) + ASK_PEER_MS * MS_NS;
 	struct rpc_peer *to;
 
 	if (rpc_peer_get(e->ep, p->uri, &to) == 0) {

@@ -19,6 +19,7 @@
 
 #include "base/code_probe.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "runtime/xs.h"
 
 enum {
@@ -32,7 +33,6 @@ enum {
 	AWAY_MAX_MS = 3600000,
 	RELAPSE_MS = 600000,
 };
-#define NS_PER_MS 1000000ull
 
 static bool
 is_lost(const struct pool_shard *shard)
@@ -86,11 +86,11 @@ hold_away(struct pool_shard *shard)
 	struct shard_out *out = &shard->out;
 	uint64_t now = xs_now_ns(shard->tab->xs);
 
-	if (out->away_ms == 0 || now - shard->back_ns > RELAPSE_MS * NS_PER_MS)
+	if (out->away_ms == 0 || now - shard->back_ns > RELAPSE_MS * MS_NS)
 		out->away_ms = AWAY_MIN_MS;
 	else
 		out->away_ms = out->away_ms < AWAY_MAX_MS / 2 ? 2 * out->away_ms : AWAY_MAX_MS;
-	out->away_until_ns = now + out->away_ms * NS_PER_MS;
+	out->away_until_ns = now + out->away_ms * MS_NS;
 }
 
 static void co_fn
@@ -115,19 +115,19 @@ look(struct pool_shard *shard, uint32_t *ask_ms)
 
 	if (shard->written_off)
 		return 0;
-	if (!out->urgent && now < since + GRACE_MS * NS_PER_MS)
-		return since + GRACE_MS * NS_PER_MS;
+	if (!out->urgent && now < since + GRACE_MS * MS_NS)
+		return since + GRACE_MS * MS_NS;
 	if (!cannot_write(shard))
-		return now + ASK_MAX_MS * NS_PER_MS;
+		return now + ASK_MAX_MS * MS_NS;
 	if (shard->user_nr > 0 && !out->stuck) {
-		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * NS_PER_MS)
-			return now + POLL_MS * NS_PER_MS;
+		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * MS_NS)
+			return now + POLL_MS * MS_NS;
 		become_stuck(shard);
 	}
 	if (shard->map != NULL)
 		report(shard);
 	*ask_ms = *ask_ms < ASK_MAX_MS / 2 ? 2 * *ask_ms : ASK_MAX_MS;
-	return xs_now_ns(tab->xs) + *ask_ms * NS_PER_MS;
+	return xs_now_ns(tab->xs) + *ask_ms * MS_NS;
 }
 
 static void co_fn
@@ -231,7 +231,7 @@ pool_out_holds(const struct pool_shard *shard)
 	if (shard->tab->stuck_nr > 0)
 		return true;
 	return shard->written_off && now < shard->out.away_until_ns &&
-	       (now < shard->out.lost_ns + AWAY_MIN_MS * NS_PER_MS || !may_be_awaited(shard));
+	       (now < shard->out.lost_ns + AWAY_MIN_MS * MS_NS || !may_be_awaited(shard));
 }
 
 static void
@@ -272,6 +272,6 @@ pool_out_end(struct pool_shard *shard, bool works)
 		co_waitq_wait(&shard->idle, 0);
 	while (works && (out->reported || out->named) && is_lost(shard) && !return_tell(shard) &&
 	       is_lost(shard))
-		co_waitq_wait(&shard->changed, xs_now_ns(tab->xs) + GRACE_MS * NS_PER_MS);
+		co_waitq_wait(&shard->changed, xs_now_ns(tab->xs) + GRACE_MS * MS_NS);
 	out->ended = out->urgent = false;
 }

@@ -21,6 +21,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "store/vos/aggregate/vos_compact.h"
 
 enum {
@@ -33,14 +34,13 @@ enum {
 	MAKE_ROOM_NR = 8,
 	MAKE_ROOM_MS = 250,
 };
-#define NS_PER_MS  1000000ull
-#define STAY_NS    (1000 * NS_PER_MS)   /* whoever has woken a shard tries again within this */
-#define IDLE_NS    (10000 * NS_PER_MS)  /* without a request */
-#define TURN_NS    (120000 * NS_PER_MS) /* for background work, while others wait */
-#define AWAIT_NS   (3000 * NS_PER_MS)
-#define RETRY_NS   (1500 * NS_PER_MS)  /* a client that waits asks again within this */
-#define ORDER_NS   (4000 * NS_PER_MS)  /* the order of the pools lasts for several retries */
-#define OVERDUE_NS (20000 * NS_PER_MS) /* then a shard gets room whatever the order is */
+#define STAY_NS    (1000 * MS_NS)   /* whoever has woken a shard tries again within this */
+#define IDLE_NS    (10000 * MS_NS)  /* without a request */
+#define TURN_NS    (120000 * MS_NS) /* for background work, while others wait */
+#define AWAIT_NS   (3000 * MS_NS)
+#define RETRY_NS   (1500 * MS_NS)  /* a client that waits asks again within this */
+#define ORDER_NS   (4000 * MS_NS)  /* the order of the pools lasts for several retries */
+#define OVERDUE_NS (20000 * MS_NS) /* then a shard gets room whatever the order is */
 
 struct waiter {
 	struct list link;
@@ -429,7 +429,7 @@ look(struct xs_timer *timer)
 	else
 		room->look_ms = 0;
 	if (room->look_ms != 0)
-		xs_timer_arm(tab->xs, timer, c.now_ns + room->look_ms * NS_PER_MS);
+		xs_timer_arm(tab->xs, timer, c.now_ns + room->look_ms * MS_NS);
 }
 
 void
@@ -441,7 +441,7 @@ pool_tab_poll_soon(struct pool_tab *tab)
 						       : room->look_ms <= 2 * POLL_MIN_MS))
 		return;
 	room->look_ms = POLL_MIN_MS;
-	xs_timer_arm(tab->xs, &room->timer, xs_now_ns(tab->xs) + POLL_MIN_MS * NS_PER_MS);
+	xs_timer_arm(tab->xs, &room->timer, xs_now_ns(tab->xs) + POLL_MIN_MS * MS_NS);
 }
 
 /* --- the bound --- */
@@ -494,7 +494,7 @@ pool_room_make(struct pool_shard *shard, int rc, uint32_t attempt)
 	other = least_needed(&c, NEED_BUSY);
 	if (other != NULL)
 		change(other);
-	co_sleep_ns(MAKE_ROOM_MS * NS_PER_MS);
+	co_sleep_ns(MAKE_ROOM_MS * MS_NS);
 	return shard->state != POOL_SHARD_CLOSING;
 }
 

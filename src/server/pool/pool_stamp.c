@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/hlc.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "runtime/xs.h"
 #include "store/vos/integrity/vos_stamp.h"
 
@@ -68,7 +69,7 @@ stamp_run(void *arg)
 		while (shard->state == POOL_SHARD_OPEN && xs_now_ns(xs) < shard->stamp_due_ns)
 			co_waitq_wait(&shard->changed, shard->stamp_due_ns);
 		again = shard->state != POOL_SHARD_LOST && stamp(shard);
-		shard->stamp_due_ns = xs_now_ns(xs) + STAMP_DELAY_MS * 1000000ull;
+		shard->stamp_due_ns = xs_now_ns(xs) + STAMP_DELAY_MS * MS_NS;
 	} while (again && shard->state == POOL_SHARD_OPEN);
 	vos_pool_on_change(shard->vos, changed, shard);
 	pool_shard_leave(shard);
@@ -79,7 +80,7 @@ pool_stamp_begin(struct pool_shard *shard, uint32_t delay_ms)
 {
 	if (shard->tab->return_ops == NULL || pool_shard_reenter(shard) != 0)
 		return;
-	shard->stamp_due_ns = xs_now_ns(shard->tab->xs) + delay_ms * 1000000ull;
+	shard->stamp_due_ns = xs_now_ns(shard->tab->xs) + delay_ms * MS_NS;
 	if (co_spawn(shard->tab->xs, stamp_run, shard) == 0)
 		return;
 	vos_pool_on_change(shard->vos, changed, shard);

@@ -16,6 +16,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/xs.h"
 
 enum { COUNT_MS = 50, COUNT_STEPS = 256 };
@@ -125,7 +126,7 @@ pool_list(struct collection *c, struct vos_pool *vos)
 static int co_fn
 pool_count(struct quota_pool *pool, struct pool_shard *shard)
 {
-	uint64_t until_ns = xs_now_fresh_ns(shard->tab->xs) + COUNT_MS * 1000000ull;
+	uint64_t until_ns = xs_now_fresh_ns(shard->tab->xs) + COUNT_MS * MS_NS;
 	int rc = 0;
 
 	for (int i = 0; rc == 0 && i < COUNT_STEPS && !list_empty(&pool->uncounted); i++) {

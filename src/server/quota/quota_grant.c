@@ -19,11 +19,10 @@
 #include "base/bounds.h"
 #include "base/mem.h"
 #include "base/ids/usage.h"
+#include "base/time_units.h"
 #include "proto/deleg_defs.h"
 #include "proto/leases.h"
 #include "runtime/xs.h"
-
-#define MS 1000000ull
 
 enum {
 	SPACE_LEASE_MS = 60000,
@@ -110,13 +109,13 @@ tick(struct xs_timer *timer)
 	uint64_t now_ns = xs_now_ns(qt->shards->xs);
 
 	list_for_each_entry_safe (g, struct grant, link, &qt->grants) {
-		if (!g->busy && now_ns > g->renewed_ns + SPACE_LEASE_MS * MS)
+		if (!g->busy && now_ns > g->renewed_ns + SPACE_LEASE_MS * MS_NS)
 			grant_free(qt, g);
-		else if (!g->busy && now_ns > g->renewed_ns + QUOTA_LEASE_MS * MS)
+		else if (!g->busy && now_ns > g->renewed_ns + QUOTA_LEASE_MS * MS_NS)
 			quota_end(g);
 	}
 	if (!list_empty(&qt->grants))
-		xs_timer_arm(qt->shards->xs, timer, now_ns + TICK_MS * MS);
+		xs_timer_arm(qt->shards->xs, timer, now_ns + TICK_MS * MS_NS);
 }
 
 static struct grant *
@@ -142,7 +141,7 @@ grant_new(struct quota_target *qt, const struct cont_shard *cont, uint64_t sessi
 	uuid_copy(g->cont, cont->uuid);
 	if (list_empty(&qt->grants))
 		xs_timer_arm(qt->shards->xs, &qt->grant_timer,
-			     xs_now_ns(qt->shards->xs) + TICK_MS * MS);
+			     xs_now_ns(qt->shards->xs) + TICK_MS * MS_NS);
 	htable_insert(&qt->grants_by_session, &g->node, session >> 8);
 	list_push_back(&qt->grants, &g->link);
 	return g;
@@ -280,8 +279,8 @@ account_limit(struct quota_target *qt, const struct cont_shard *cont, uint32_t p
 	quota_trim(ticket, keep, unused);
 	if ((all[QUOTA_BYTES] | all[QUOTA_FILES]) == 0)
 		return 0;
-	rc = quota_take_spare(qt, cont, project, xs_now_ns(qt->shards->xs) + DRAW_MS * MS, ticket,
-			      all);
+	rc = quota_take_spare(qt, cont, project, xs_now_ns(qt->shards->xs) + DRAW_MS * MS_NS,
+			      ticket, all);
 	bytes = sub_or_zero(all[QUOTA_BYTES], keep[QUOTA_BYTES]);
 	more->of[GRANT_FILES] = sub_or_zero(all[QUOTA_FILES], keep[QUOTA_FILES]);
 	if (bytes < more->of[GRANT_INDEX] + more->of[GRANT_DATA]) {
@@ -383,7 +382,8 @@ quota_grants_unknown(struct quota_target *qt, const struct pool_shard *pool)
 
 	if (qt->serving_ns == 0)
 		qt->serving_ns = now_ns;
-	return now_ns - qt->serving_ns < GRANT_RESTART_MS * MS && !pool->is_new && pool->map != NULL
+	return now_ns - qt->serving_ns < GRANT_RESTART_MS * MS_NS && !pool->is_new &&
+		       pool->map != NULL
 		   ? MOST_SHARE
 		   : 0;
 }

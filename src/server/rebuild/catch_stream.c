@@ -1,4 +1,6 @@
 /* Decodes a source's stream of changes (proto/object/catch_proto.h), and cuts it into runs. */
+#include <stdckdint.h>
+
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch_apply.h"
 #include "store/vos/vos_modified.h"
@@ -74,7 +76,7 @@ value_read(struct catch_reader *r, struct catch_change *c)
 	}
 	if (c->computed)
 		return 0;
-	if (__builtin_mul_overflow(c->size, c->recx.rx_nr, &c->len))
+	if (ckd_mul(&c->len, c->size, c->recx.rx_nr))
 		return -DER_PROTO;
 	if (c->head)
 		return c->len == 0 || c->epoch == 0 ? -DER_PROTO : 0;

@@ -5,12 +5,14 @@
  */
 #include "server/rebuild/position.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "runtime/system_clock.h"
 #include "server/rebuild/resync_pass.h"
 
@@ -25,7 +27,7 @@ enum {
 uint64_t
 position_horizon(const struct dtx_svc *svc)
 {
-	return hlc_from_ns(env_unstepped_ns(xs_env(svc->xs), HORIZON_MS) - HORIZON_MS * 1000000ull);
+	return hlc_from_ns(env_unstepped_ns(xs_env(svc->xs), HORIZON_MS) - HORIZON_MS * MS_NS);
 }
 
 uint64_t
@@ -52,7 +54,7 @@ context_of(const struct pass *p, enum vos_copy_kind kind, uint32_t flags)
 				    move->begin_ver, move->layout_ver, move->loss_ver};
 	uint64_t hash = flags;
 
-	for (size_t i = 0; i < sizeof(of_pool) / sizeof(*of_pool); i++)
+	for (size_t i = 0; i < countof(of_pool); i++)
 		hash = hash_combine(hash, of_pool[i]);
 	for (uint32_t i = 0; i < pool_map_record_nr(map); i++) {
 		struct map_target t = pool_map_record(map, i);

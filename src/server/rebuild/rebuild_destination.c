@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
@@ -278,7 +279,7 @@ may_accept(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver)
 static int co_fn
 offer_serve(struct dtx_svc *svc, struct cont_shard *cont, const struct move_offer *m)
 {
-	uint64_t until = xs_now_ns(svc->xs) + JOB_WAIT_MS * 1000000ull;
+	uint64_t until = xs_now_ns(svc->xs) + JOB_WAIT_MS * MS_NS;
 	struct job *job;
 	int rc = dtx_know(svc, cont);
 

@@ -21,6 +21,7 @@
 
 #include "base/code_probe.h"
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
@@ -334,11 +335,11 @@ pause_after(struct phase_runner *m, const struct pass *p, int rc)
 	/* Keep trying, because each pass also copies deletions, which free space. */
 	if (rc == -DER_NOSPACE && m->full_nr >= FULL_TRIES) {
 		m->pool->move.rc = rc;
-		until = now + MAX(FULL_PAUSE_MS * 1000000ull, 4 * (now - m->begin_ns));
+		until = now + MAX(FULL_PAUSE_MS * MS_NS, 4 * (now - m->begin_ns));
 	}
 	if (m->failed_nr++ == 0)
 		m->since_ns = now;
-	if (now - m->since_ns > CATCH_LATE_MS * 1000000ull)
+	if (now - m->since_ns > CATCH_LATE_MS * MS_NS)
 		log_every(60000, LOG_LVL_WARN, "rebuild is held up: %s: " ERR_F, p->at, ERR_P(rc));
 	else
 		log_debug("pass failed: %s: " ERR_F, p->at, ERR_P(rc));

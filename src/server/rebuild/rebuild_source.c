@@ -24,6 +24,7 @@
 #include "base/hash.h"
 #include "base/invariant.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cluster/map/interim.h"
 #include "cluster/map/racks.h"
 #include "proto/feature.h"
@@ -98,7 +99,7 @@ offer_send(const struct source *s, uint32_t dest_id, struct move_offer *m)
 	struct dtx_svc *svc = s->p->svc;
 	struct rpc_call call = {.opc = OPC_MOVE_OFFER,
 				.map_ver = m->map_ver,
-				.deadline_ns = xs_now_ns(svc->xs) + CATCH_CALL_MS * 1000000ull};
+				.deadline_ns = xs_now_ns(svc->xs) + CATCH_CALL_MS * MS_NS};
 	struct rpc_peer *peer;
 	struct codec_wr w;
 	struct iovec body;
@@ -379,7 +380,7 @@ position_advance(const struct source *s)
 	struct pass *p = s->p;
 	uint64_t now_ns = xs_now_ns(p->svc->xs);
 
-	if (p->reached.ns != 0 && now_ns - p->reached.ns < POSITION_LAG_MS * 1000000ull)
+	if (p->reached.ns != 0 && now_ns - p->reached.ns < POSITION_LAG_MS * MS_NS)
 		return;
 	if (p->reached.ns != 0)
 		position_store(p, VOS_COPY_REBUILD, p->reached.cont, p->reached.id);

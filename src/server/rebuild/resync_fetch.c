@@ -23,6 +23,7 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "cluster/map/interim.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
@@ -108,7 +109,7 @@ fetch_reply(struct fetch *f, struct source_req *a, struct catch_into *into)
 				f->heads_left = HEADS_TRIES;
 			return rc;
 		} else if (n > 0) { /* the whole object may have been punched instead */
-			co_sleep_ns(CATCH_REASK_MS * 1000000ull);
+			co_sleep_ns(CATCH_REASK_MS * MS_NS);
 			rc = fetch_punches(f, into->vos);
 			if (rc != 0)
 				return rc;
@@ -133,8 +134,7 @@ wants_heads(const struct fetch *f, const struct catch_into *into)
 				  .oid = f->to,
 				  .lo = f->p->lo,
 				  .hi = f->p->hi,
-				  .until_ns =
-				      xs_now_ns(f->p->svc->xs) + CATCH_SEARCH_MS * 1000000ull};
+				  .until_ns = xs_now_ns(f->p->svc->xs) + CATCH_SEARCH_MS * MS_NS};
 	const struct pool_map *map = f->p->pool->map;
 
 	if (f->p->stats == NULL)
@@ -185,7 +185,7 @@ fetch_throttled(struct fetch *f, struct source_req *a, struct catch_into *into)
 static uint64_t
 stamped_to(const struct pass *p)
 {
-	uint64_t heard = p->lo + LAST_HEARD_MS * 1000000ull * HLC_UNITS_PER_NS;
+	uint64_t heard = p->lo + LAST_HEARD_MS * MS_NS * HLC_UNITS_PER_NS;
 
 	return p->pool->unstamped_from <= heard ? p->pool->unstamped_from : 0;
 }
@@ -402,8 +402,7 @@ listing_leave(struct listing *l, struct fetch *f, int rc)
 	if (l->failed || source == NULL)
 		return;
 	source_advance(f->p, f);
-	if (++shared->done_nr % STORE_OBJ_NR != 0 &&
-	    now_ns - shared->stored_ns < STORE_MS * 1000000ull)
+	if (++shared->done_nr % STORE_OBJ_NR != 0 && now_ns - shared->stored_ns < STORE_MS * MS_NS)
 		return;
 	shared->stored_ns = now_ns;
 	position_store(f->p, VOS_COPY_RESYNC, source->at.cont, source->at.id);

@@ -13,6 +13,7 @@
 
 #include "base/coding/crc.h"
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "server/rebuild/resync_pass.h"
 
 void
@@ -67,7 +68,7 @@ request_send(struct source_req *a, struct rpc_peer *peer, uint64_t *ret_need)
 	struct dtx_svc *svc = a->p->svc;
 	struct rpc_call call = {.opc = OPC_CATCH,
 				.map_ver = a->p->map_ver,
-				.deadline_ns = xs_now_ns(svc->xs) + CATCH_CALL_MS * 1000000ull};
+				.deadline_ns = xs_now_ns(svc->xs) + CATCH_CALL_MS * MS_NS};
 	struct iovec mem = {.iov_base = a->buf, .iov_len = a->size}, body;
 	struct rpc_bulk *bulk;
 	struct rpc_bulk_desc desc;

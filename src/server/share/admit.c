@@ -4,6 +4,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/rpc/rpc_alive.h"
 #include "proto/object/obj_proto.h"
 #include "server/share/buckets.h"
@@ -44,7 +45,7 @@ static void
 owner_changed(struct share_target *t, uint64_t owner)
 {
 	if (t->last_owner != 0) {
-		t->jobs_until_ns = xs_now_ns(t->xs) + SHARED_MS * 1000000ull;
+		t->jobs_until_ns = xs_now_ns(t->xs) + SHARED_MS * MS_NS;
 		if ((owner ^ t->last_owner) >> FAIR_USER_SHIFT != 0)
 			t->users_until_ns = t->jobs_until_ns;
 	}

@@ -17,6 +17,7 @@
 
 #include "base/code_probe.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/security/capability.h"
 #include "proto/metrics/op_stats.h"
 
@@ -30,7 +31,6 @@ enum {
 	PRESSING_MS = 1000,
 	POLL_MS = 250, /* for a new rate, and for what others have given back */
 };
-#define NS_PER_MS 1000000ull
 
 struct bucket {
 	double rate; /* 0: any */
@@ -211,8 +211,7 @@ place_take_locked(struct share_limit *limit, struct place *place, const struct s
 	const double costs[RATE_UNIT_NR] = {[RATE_BYTES] = (double)req->bytes, [RATE_REQUESTS] = 1};
 	double ns = place_try(limit, place, req->bytes, false);
 
-	if (ns > BURST_MS * NS_PER_MS &&
-	    (req->modest || req->bytes * SMALL_TIMES < limit->last_bytes))
+	if (ns > BURST_MS * MS_NS && (req->modest || req->bytes * SMALL_TIMES < limit->last_bytes))
 		ns = place_try(limit, place, req->bytes,
 			       place_try(limit, place, req->bytes, true) < ns / 2);
 	if (ns > (double)most_ns)
@@ -238,7 +237,7 @@ place_take(struct share_limits *l, struct place *place, const struct share_reque
 
 	pthread_mutex_lock(&l->lock);
 	limit = find_locked(l, place->who);
-	if (limit != NULL && (!delayed || now_ns > limit->came_ns + NEW_MS * NS_PER_MS)) {
+	if (limit != NULL && (!delayed || now_ns > limit->came_ns + NEW_MS * MS_NS)) {
 		grant(limit, now_ns);
 		soon = place_take_locked(limit, place, req, most_ns);
 	}
@@ -262,11 +261,11 @@ place_await(struct share_limits *l, const struct place *place, uint64_t until_ns
 			ns = time_to(limit, place);
 		}
 		pthread_mutex_unlock(&l->lock);
-		if (ns < NS_PER_MS)
+		if (ns < MS_NS)
 			return true;
 		if (now_ns >= until_ns || l->closed)
 			return false;
-		co_sleep_ns((uint64_t)MIN(ns, POLL_MS * NS_PER_MS));
+		co_sleep_ns((uint64_t)MIN(ns, POLL_MS * MS_NS));
 	}
 }
 
@@ -285,8 +284,8 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 {
 	bool pressing = urgency >= SHARE_PRESSING;
 	uint64_t left_ns = deadline_ns - MIN(deadline_ns, req->begin_ns);
-	uint64_t queue_ns = MIN(QUEUE_MS * NS_PER_MS, left_ns / 8);
-	uint64_t until_ns = req->begin_ns + (pressing ? PRESSING_MS * NS_PER_MS : 4 * queue_ns);
+	uint64_t queue_ns = MIN(QUEUE_MS * MS_NS, left_ns / 8);
+	uint64_t until_ns = req->begin_ns + (pressing ? PRESSING_MS * MS_NS : 4 * queue_ns);
 
 	if (urgency == SHARE_IMMEDIATE)
 		until_ns = 0;

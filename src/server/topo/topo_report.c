@@ -3,6 +3,7 @@
 #include <glob.h>
 #include <net/if.h>
 #include <net/if_arp.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -162,7 +163,7 @@ json_t *
 topo_scan_network(const char *provider)
 {
 	bool all = provider == NULL || provider[0] == '\0' || strcmp(provider, "all") == 0;
-	int cpus[TOPO_CORES_MAX], nr = all ? sizeof(providers) / sizeof(providers[0]) : 1;
+	int cpus[TOPO_CORES_MAX], nr = all ? countof(providers) : 1;
 	json_t *found, *working, *scan;
 	struct topo *topo;
 

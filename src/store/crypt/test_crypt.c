@@ -1,5 +1,6 @@
 /* Master keys, envelopes, the key ring under power failures, and encrypted devices. */
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,12 +58,12 @@ test_parse(void **state)
 	char err[CRYPT_ERR_LEN], many[(MASTER_KEY_MAX + 1) * sizeof(KEY_A) + 1];
 
 	assert_int_equal(want.keys[0].bytes[31], 31);
-	for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
+	for (size_t i = 0; i < countof(same); i++) {
 		keys = keys_of(same[i]);
 		assert_int_equal(keys.nr, 1);
 		assert_memory_equal(&keys.keys[0], &want.keys[0], sizeof(want.keys[0]));
 	}
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+	for (size_t i = 0; i < countof(bad); i++) {
 		assert_int_equal(master_keys_parse(bad[i][0], strlen(bad[i][0]), "f", &keys, err),
 				 -DER_BAD_CERT);
 		assert_non_null(strstr(err, bad[i][1]));

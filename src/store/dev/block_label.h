@@ -32,7 +32,7 @@ struct block_label {
  * label; -DER_CSUM: both copies are damaged; -DER_DF_INCOMPT: a later version wrote it. */
 int block_label_read(int fd, struct block_label *ret_label, bool *ret_both);
 /* Write both copies of the label durably. After an error this state or the one before is stored. */
-int block_label_write(int fd, struct block_label *label);
+[[nodiscard]] int block_label_write(int fd, struct block_label *label);
 void block_label_fini(struct block_label *label);
 
 /* Find a file of the label. This and the following functions touch only memory. */

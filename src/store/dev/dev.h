@@ -63,11 +63,12 @@ int co_fn dev_read(struct dev *dev, uint64_t off, void *buf, size_t len);
 /* One block, to tell a bad one from a device that is out of order. -DER_CSUM: it was refused
  * between two reads of other blocks that gave data. -DER_IO: no such block was found. */
 int co_fn dev_read_block(struct dev *dev, uint64_t off, void *buf);
-int co_fn dev_write(struct dev *dev, uint64_t off, const void *buf, size_t len, uint32_t flags);
+[[nodiscard]] int co_fn dev_write(struct dev *dev, uint64_t off, const void *buf, size_t len,
+				  uint32_t flags);
 int co_fn dev_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr);
-int co_fn dev_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr,
-		     uint32_t flags);
-int co_fn dev_sync(struct dev *dev);
+[[nodiscard]] int co_fn dev_writev(struct dev *dev, uint64_t off, const struct iovec *iov,
+				   int iov_nr, uint32_t flags);
+[[nodiscard]] int co_fn dev_sync(struct dev *dev);
 int co_fn dev_discard(struct dev *dev, uint64_t off, uint64_t len);
 bool co_fn dev_unwritten(struct dev *dev, uint64_t off);
 void co_fn dev_close(struct dev *dev);   /* NULL is fine */
@@ -109,7 +110,7 @@ struct dev_dir {
 /* Change the size of a device, durably; added space is reserved, and its content is undefined. It
  * may be open: that dev keeps its size_bytes, and must not touch what is cut off. After an error or
  * a crash the size is the old or the new one. -DER_NONEXIST, -DER_NOSPACE, -DER_NOTSUPPORTED. */
-int co_fn dev_dir_resize(struct dev_dir *dir, const char *name, uint64_t size);
+[[nodiscard]] int co_fn dev_dir_resize(struct dev_dir *dir, const char *name, uint64_t size);
 /* Would the next process find what this one has stored? Calls lost for each device that somebody
  * else has deleted, replaced, cut or made inaccessible, or with a path if that no longer leads to
  * the directory. */

@@ -13,6 +13,7 @@
 
 #include "base/bisect.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/xs.h"
 
 enum {
@@ -192,7 +193,7 @@ discards_cancel(struct discards *d, uint64_t off, uint64_t len)
 		if (!meets)
 			return;
 		if (co_self() != NULL)
-			co_sleep_ns(WAIT_US * 1000ull);
+			co_sleep_ns(WAIT_US * US_NS);
 		else
 			usleep(WAIT_US);
 	}

@@ -9,6 +9,8 @@
 
 #include <sys/param.h>
 
+#include "base/time_units.h"
+
 enum {
 	ONE = 16,
 	WINDOW_FIRST = 32 * ONE,
@@ -25,7 +27,6 @@ enum {
 	POLL_MIN_NS = 100000,
 	DOUBT_ROUNDS = 8,
 };
-#define NS_PER_MS 1000000ull
 
 struct waiter {
 	struct fair_waiter fair;
@@ -52,7 +53,7 @@ owner_note(struct dev_queue *q, uint64_t owner)
 	if (owner == q->last_owner || (class != FAIR_CLIENTS && class != FAIR_REBUILD))
 		return;
 	if (q->last_owner != 0)
-		q->shared_until_ns = xs_now_ns(q->xs) + SHARED_FOR_MS * NS_PER_MS;
+		q->shared_until_ns = xs_now_ns(q->xs) + SHARED_FOR_MS * MS_NS;
 	q->last_owner = owner;
 }
 
@@ -205,7 +206,7 @@ round_end(struct dev_queue *q)
 {
 	const struct dev_round *r = &q->round;
 	uint64_t now_ns = xs_now_ns(q->xs), took_ns = r->took_ns / r->nr;
-	uint64_t accepted_ns = (now_ns < q->shared_until_ns ? SHARED_MS : ALONE_MS) * NS_PER_MS;
+	uint64_t accepted_ns = (now_ns < q->shared_until_ns ? SHARED_MS : ALONE_MS) * MS_NS;
 
 	window_set(q, r, accepted_ns * r->nr);
 	/* The time is bounded, because one request that hangs must not stop the others. */

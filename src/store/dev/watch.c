@@ -9,6 +9,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "store/dev/roles.h"
 #include "runtime/xs.h"
 
@@ -18,7 +19,6 @@ enum {
 	QUEUED_MS = 10,
 	MIB = 1 << 20,
 };
-#define NS_PER_MS 1000000ull
 
 /* Requests that have failed in a row. */
 struct failures {
@@ -80,7 +80,7 @@ request_begin(struct dev *dev, struct request *req)
 static uint64_t
 transfer_ns(uint64_t bytes)
 {
-	return bytes * (DEV_WATCH_MIB_MS * NS_PER_MS / MIB);
+	return bytes * (DEV_WATCH_MIB_MS * MS_NS / MIB);
 }
 
 /* Writes that share a flush end together, so the first to end has waited for the bytes of all. The
@@ -103,18 +103,18 @@ request_judge(struct watched *w, struct request *req, uint64_t bytes)
 	struct dev_drive *drive = w->tier->drive, *meta = w->watch->tiers[DEV_TIER_META].drive;
 	uint64_t took_ns = xs_now_ns(w->watch->xs) - req->begin_ns, own_ns, explained_ns;
 
-	if (took_ns < QUEUED_MS * NS_PER_MS)
+	if (took_ns < QUEUED_MS * MS_NS)
 		return;
-	own_ns = DEV_WATCH_REQUEST_MS * NS_PER_MS + transfer_ns(bytes);
-	if (took_ns >= DEV_WATCH_STALL_MS * NS_PER_MS)
+	own_ns = DEV_WATCH_REQUEST_MS * MS_NS + transfer_ns(bytes);
+	if (took_ns >= DEV_WATCH_STALL_MS * MS_NS)
 		bytes = writing_bytes(w) + (req->read ? bytes : 0);
 	explained_ns = atomic_fetch_add(&drive->work_ns, own_ns) - req->work_ns +
 		       transfer_ns(bytes > MIB ? bytes - MIB : 0);
 	if (drive != meta) /* both tiers may lie on one drive */
 		atomic_fetch_add(&meta->work_ns, own_ns);
-	if (took_ns >= explained_ns + DEV_WATCH_STALL_MS * NS_PER_MS) {
+	if (took_ns >= explained_ns + DEV_WATCH_STALL_MS * MS_NS) {
 		req->late_ns = took_ns;
-	} else if (took_ns > DEV_WATCH_SLOW_MS * NS_PER_MS) {
+	} else if (took_ns > DEV_WATCH_SLOW_MS * MS_NS) {
 		atomic_store(&drive->backlog_ns, req->begin_ns);
 		atomic_store(&meta->backlog_ns, req->begin_ns);
 	}
@@ -125,7 +125,7 @@ request_end(struct dev *dev, struct request *req, int rc)
 {
 	struct watched *w = watched(dev);
 	struct dev_watch_tier *tier = w->tier;
-	bool slow = req->late_ns > DEV_WATCH_SLOW_MS * NS_PER_MS;
+	bool slow = req->late_ns > DEV_WATCH_SLOW_MS * MS_NS;
 	_Atomic uint64_t *ended = slow ? &tier->slow_nr : &tier->quick_nr;
 
 	list_del(&req->link);
@@ -154,7 +154,7 @@ dev_watch_blame(struct dev_watch *watch, enum dev_tier tier)
 	if (tier == DEV_TIER_BULK)
 		watch->blamed = DEV_ROLE_DATA;
 	else if (first != NULL &&
-		 xs_now_ns(watch->xs) - first->begin_ns > DEV_WATCH_SLOW_MS * 1000000ull)
+		 xs_now_ns(watch->xs) - first->begin_ns > DEV_WATCH_SLOW_MS * MS_NS)
 		watch->blamed = first->role;
 	else
 		watch->blamed = watch->tiers[tier].suspect;
@@ -173,7 +173,7 @@ count_failures(struct watched *w, struct failures *f, int rc, uint32_t least_nr,
 	now = xs_now_ns(w->watch->xs);
 	if (f->nr++ == 0)
 		f->first_ns = now;
-	if (f->nr < least_nr || now - f->first_ns < least_ms * 1000000ull)
+	if (f->nr < least_nr || now - f->first_ns < least_ms * MS_NS)
 		return;
 	log_err("%s: the last %u %s have failed", w->dev.name, f->nr,
 		f == &w->reads ? "reads" : "writes");
@@ -184,7 +184,7 @@ count_failures(struct watched *w, struct failures *f, int rc, uint32_t least_nr,
 static void
 count_stalls(struct watched *w, const struct request *req, int rc)
 {
-	const uint64_t now = xs_now_ns(w->watch->xs), limit = DEV_WATCH_STALL_MS * 1000000ull;
+	const uint64_t now = xs_now_ns(w->watch->xs), limit = DEV_WATCH_STALL_MS * MS_NS;
 	struct dev_watch_tier *tier = w->tier;
 	bool quick = req->late_ns == 0;
 
@@ -195,7 +195,7 @@ count_stalls(struct watched *w, const struct request *req, int rc)
 	tier->moved_ns[req->read] = now;
 	if (quick || now - tier->stall_ns < limit)
 		return;
-	if (now - tier->stall_ns > DEV_WATCH_STALL_GAP_MS * 1000000ull)
+	if (now - tier->stall_ns > DEV_WATCH_STALL_GAP_MS * MS_NS)
 		tier->stall_nr = 0;
 	tier->stall_nr++;
 	tier->stall_ns = now;
@@ -205,8 +205,7 @@ bool
 dev_watch_keeps_stalling(const struct dev_watch *watch, enum dev_tier tier)
 {
 	return watch->tiers[tier].stall_nr >= DEV_WATCH_STALL_NR &&
-	       xs_now_ns(watch->xs) - watch->tiers[tier].stall_ns <=
-		   DEV_WATCH_STALL_GAP_MS * 1000000ull;
+	       xs_now_ns(watch->xs) - watch->tiers[tier].stall_ns <= DEV_WATCH_STALL_GAP_MS * MS_NS;
 }
 
 static int co_fn

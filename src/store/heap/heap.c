@@ -329,7 +329,7 @@ heap_close(struct heap *heap, bool checkpoint)
 	assert(!heap->tx.open);
 	if (checkpoint && !heap->conf.read_only && heap->rc == 0 &&
 	    (heap->dirty_nr > 0 || heap_pending_left(heap)))
-		heap_checkpoint(heap);
+		(void)heap_checkpoint(heap); /* if it fails, the next start replays the log */
 	heap_ckpt_stop(heap);
 	wal_close(heap->wal);
 	heap_free_all(heap);

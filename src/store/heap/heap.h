@@ -97,7 +97,8 @@ struct heap_conf {
  * (at least 256 KiB, better some MiB; should be created zeroed). Durable on return; open it with
  * heap_open(). -DER_INVAL when a device is too small, -DER_IO.
  */
-int co_fn heap_create(const struct heap_conf *conf, struct dev *pages, struct dev *log);
+[[nodiscard]] int co_fn heap_create(const struct heap_conf *conf, struct dev *pages,
+				    struct dev *log);
 
 /*
  * Recover and open. The devices stay the caller's and must outlive the heap. -DER_DF_INVAL: not a
@@ -123,7 +124,7 @@ bool heap_can_grow(const struct heap *heap, uint64_t dev_bytes);
  * use the heap meanwhile, and afterwards it can only be closed, whatever the result. After an error
  * or a crash it has its old size or the new one.
  */
-int co_fn heap_grow(struct heap *heap, uint64_t dev_bytes);
+[[nodiscard]] int co_fn heap_grow(struct heap *heap, uint64_t dev_bytes);
 
 /* Offset of the user's root area: HEAP_ROOT_BYTES, zero after heap_create(). */
 uint64_t heap_root(const struct heap *heap);
@@ -272,10 +273,10 @@ struct heap_tx *heap_tx_begin(struct heap *heap, struct heap_resv *resv);
 
 /* Declare that [off, off+len) will change. Declaring a byte twice is fine and costs nothing in the
  * log. HEAP_MISS; -DER_NOSPACE: more than the reservation; -DER_NOMEM. */
-int heap_tx_add(struct heap_tx *tx, uint64_t off, uint32_t len);
+[[nodiscard]] int heap_tx_add(struct heap_tx *tx, uint64_t off, uint32_t len);
 
 /* Declare and copy. */
-int heap_tx_write(struct heap_tx *tx, uint64_t off, const void *src, uint32_t len);
+[[nodiscard]] int heap_tx_write(struct heap_tx *tx, uint64_t off, const void *src, uint32_t len);
 
 /* What the open transaction has allocated so far less what it frees, in bytes as heap_stats counts
  * them: for users who keep accounts of their own. heap_tx_not_mine() takes out what was allocated
@@ -323,8 +324,9 @@ void heap_tx_abort(struct heap_tx *tx);
  * another error abort. fn must not yield and must have no effect that an abort does not undo (see
  * heap_tx_hook). Does not wait for durability.
  */
-int co_fn heap_tx_run(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_t flags,
-		      int (*fn)(struct heap_tx *tx, void *arg), void *arg, uint64_t *ret_lsn);
+[[nodiscard]] int co_fn heap_tx_run(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes,
+				    uint32_t flags, int (*fn)(struct heap_tx *tx, void *arg),
+				    void *arg, uint64_t *ret_lsn);
 
 /* Volatile state that must follow a transaction: fn is called once when it ends, in reverse order
  * of adding on abort, in order on commit (lsn is that of the commit). Must not yield or touch the
@@ -349,7 +351,7 @@ uint64_t heap_durable_lsn(const struct heap *heap);
 uint64_t heap_read_lsn(const struct heap *heap, uint64_t off, uint64_t len);
 
 /* 0; -DER_IO / -DER_SHUTDOWN when the log device failed: the transaction may or may not survive. */
-int co_fn heap_wait_durable(struct heap *heap, uint64_t lsn);
+[[nodiscard]] int co_fn heap_wait_durable(struct heap *heap, uint64_t lsn);
 
 /* Callback form: fn runs outside any coroutine (must not yield) once lsn is durable (rc 0) or the
  * heap failed or is being closed (rc != 0). Runs at once when already durable. Callbacks fire in
@@ -373,7 +375,7 @@ void heap_on_damage(struct heap *heap, void (*fn)(void *arg), void *arg);
 void heap_set_ckpt(struct heap *heap, uint32_t idle_ms, uint32_t fill_pct);
 
 /* Run a checkpoint now and wait for it (tests, shutdown). */
-int co_fn heap_checkpoint(struct heap *heap);
+[[nodiscard]] int co_fn heap_checkpoint(struct heap *heap);
 
 /* --- allocation ------------------------------------------------------------------------------ */
 

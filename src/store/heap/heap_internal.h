@@ -289,7 +289,8 @@ int heap_tx_add_fresh(struct heap_tx *tx, uint64_t off, uint32_t len);
  * differs is rotten, and written again. */
 int co_fn heap_super_compare(struct heap *heap);
 /* Sets its checksum, and writes one copy after the other. blk: a buffer of one block. */
-int co_fn heap_super_write(struct dev *pages, struct heap_super_df *super, uint8_t *blk);
+[[nodiscard]] int co_fn heap_super_write(struct dev *pages, struct heap_super_df *super,
+					 uint8_t *blk);
 
 /* heap_alloc.c */
 void heap_alloc_geometry(uint64_t region_bytes, struct heap_df *ret_df);
@@ -323,7 +324,8 @@ void heap_ckpt_arm(struct heap *heap);
 /* heap_dw.c */
 /* Write the images of buf (header block, then nr blocks of data for blks[]) so that they survive a
  * torn write: first to the double-write area, then in place. Durable on return. */
-int co_fn heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks, uint32_t nr);
+[[nodiscard]] int co_fn heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks,
+				      uint32_t nr);
 /* Repeat the last such write if it was cut short. */
 int co_fn heap_dw_recover(struct heap *heap);
 /* For wal_conf.accept: -DER_CSUM if the pages or the log are an older copy than the other. */

@@ -77,7 +77,7 @@ bool data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_v
 /* That is to come: have the processor fetch what it needs of its first block meanwhile. */
 void data_prefetch(const struct data *d, uint64_t blk);
 /* Only for a view from data_view_alloc(). -DER_IO, -DER_NOSPACE: the blocks are then not cached. */
-int co_fn data_view_write(struct data_view *view);
+[[nodiscard]] int co_fn data_view_write(struct data_view *view);
 /* The same without waiting: done(w, rc) is called when the view is durable or that failed, and must
  * not yield; until then view and w stay. */
 struct data_write {
@@ -119,11 +119,13 @@ void data_csum_update(struct data *d, struct csum *c, const void *buf, size_t le
 void data_view_evict(struct data_view *view);
 
 /* Write whole blocks from aligned memory, durably and past the cache, which forgets them. */
-int co_fn data_write_direct(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr);
+[[nodiscard]] int co_fn data_write_direct(struct data *d, uint64_t blk, const struct iovec *iov,
+					  int iov_nr);
 
 /* Convenience for callers with memory of their own (copies; short last block is padded with zeros).
  */
-int co_fn data_write(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr);
+[[nodiscard]] int co_fn data_write(struct data *d, uint64_t blk, const struct iovec *iov,
+				   int iov_nr);
 /* Read len bytes from byte offset off into buf (any alignment). */
 int co_fn data_read(struct data *d, uint64_t off, void *buf, size_t len);
 

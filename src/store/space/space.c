@@ -508,7 +508,7 @@ space_close(struct space *space)
 	space->closing = true;
 	xs_timer_cancel(&space->prove_timer);
 	while (space->proving)
-		heap_wait_durable(space->heap, space->prove_cb.lsn);
+		(void)heap_wait_durable(space->heap, space->prove_cb.lsn);
 	release_ready(space);
 	space_discard_stop(space);
 	space_prime_stop(space);
@@ -516,7 +516,7 @@ space_close(struct space *space)
 	while (!list_empty(&space->batches)) {
 		struct free_batch *batch = list_first(&space->batches, struct free_batch, link);
 
-		heap_wait_durable(space->heap, batch->cb.lsn);
+		(void)heap_wait_durable(space->heap, batch->cb.lsn);
 	}
 	free(space->tx_batch);
 	for (g = 0; space->groups != NULL && g < space->df.group_nr; g++) {

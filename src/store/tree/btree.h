@@ -136,12 +136,14 @@ int btree_leaf_near(struct heap *heap, const struct btree_leaf *leaf, uint64_t *
 		    uint64_t *ret_val_off);
 /* val NULL: zeros, to be filled in place. -DER_EXIST: there is one; *ret_val_off is then its value.
  * -DER_KEY2BIG. */
-int btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,
-		 uint64_t *ret_val_off);
+[[nodiscard]] int btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key,
+			       const void *val, uint64_t *ret_val_off);
 /* Insert or overwrite. */
-int btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val);
+[[nodiscard]] int btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key,
+			       const void *val);
 /* ret_val (may be NULL) gets a copy of the value. -DER_NONEXIST. */
-int btree_delete(struct heap_tx *tx, struct btree bt, const struct btree_key *key, void *ret_val);
+[[nodiscard]] int btree_delete(struct heap_tx *tx, struct btree bt, const struct btree_key *key,
+			       void *ret_val);
 
 /* The key has changed at this epoch: btree_skip_unchanged() finds it from now on. */
 int btree_note_change(struct heap_tx *tx, struct btree bt, const struct btree_key *key,

@@ -15,6 +15,6 @@ struct vos_copied_df vos_copied_get(const struct vos_pool *pool, enum vos_copy_k
  * open stores nothing. */
 int co_fn vos_copied_set(struct vos_pool *pool, enum vos_copy_kind kind, struct vos_copied_df df);
 /* Wait until all changes of the pool so far are durable. */
-int co_fn vos_pool_sync(struct vos_pool *pool);
+[[nodiscard]] int co_fn vos_pool_sync(struct vos_pool *pool);
 
 #endif

@@ -65,7 +65,7 @@ struct wal_conf {
 void wal_set_fill_pct(struct wal *wal, uint32_t pct);
 
 /* Write an empty log. Durable on return. -DER_INVAL: device too small. */
-int co_fn wal_format(struct dev *dev, const uint64_t id[2]);
+[[nodiscard]] int co_fn wal_format(struct dev *dev, const uint64_t id[2]);
 
 /* Find the log's end, replaying on the way, and make ready for appending. -DER_DF_INVAL,
  * -DER_DF_INCOMPT, -DER_CSUM: a batch that had been durable is damaged; -DER_IO. */
@@ -114,7 +114,7 @@ int wal_error(const struct wal *wal); /* 0 or what failed it */
 /* fn once lsn is durable, or with the error. At once when it is already. Must not yield. Only
  * wal_wait() has the record written soon. */
 void wal_on_durable(struct wal *wal, struct durable_cb *cb, uint64_t lsn);
-int co_fn wal_wait(struct wal *wal, uint64_t lsn);
+[[nodiscard]] int co_fn wal_wait(struct wal *wal, uint64_t lsn);
 
 /* The batch with the record that ends at lsn, just appended, waits for something else to become
  * durable as well; counted. Every hold is released, with 0, or with the error that makes it
@@ -130,7 +130,7 @@ uint64_t wal_proven_lsn(const struct wal *wal);
 void wal_set_note(struct wal *wal, uint64_t note);
 /* Everything below lsn (a value of wal_open_lsn() at some time, all before it durable) is in place
  * elsewhere: durable on return, the space is free. */
-int co_fn wal_trim(struct wal *wal, uint64_t lsn);
+[[nodiscard]] int co_fn wal_trim(struct wal *wal, uint64_t lsn);
 
 struct wal_stats {
 	uint64_t ring_bytes;

@@ -111,7 +111,7 @@ void co_fn wal_zero_ahead(struct wal *wal);
 uint32_t wal_super_crc(const struct wal_super_df *super);
 uint32_t wal_batch_crc(const struct wal_batch_df *hdr, const uint8_t *recs, uint32_t recs_len);
 int co_fn wal_super_read(struct dev *dev, struct wal_super_df *ret_super);
-int co_fn wal_super_write(struct dev *dev, struct wal_super_df *super);
+[[nodiscard]] int co_fn wal_super_write(struct dev *dev, struct wal_super_df *super);
 /* Reads [lsn, lsn + len) of the ring. */
 int co_fn wal_ring_read(struct wal *wal, uint64_t lsn, uint8_t *buf, uint64_t len);
 /* From wal->tail_lsn; sets end_lsn, durable_lsn, prev_crc, inc_lsn. */

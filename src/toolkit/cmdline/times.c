@@ -1,4 +1,6 @@
 /* See times.h. */
+#include <stdcountof.h>
+
 #include "toolkit/cmdline/times.h"
 
 #define UTC_FORMAT "%Y-%m-%dT%H:%M:%SZ"
@@ -20,7 +22,7 @@ cli_time_parse(const char *text, time_t *ret_time)
 					      "%Y-%m-%d %H:%M",    "%Y-%m-%d %H:%M:%S",
 					      "%Y-%m-%dT%H:%M:%S", "@%s"};
 
-	for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+	for (size_t i = 0; i < countof(formats); i++) {
 		struct tm tm = {.tm_isdst = -1};
 		const char *end = strptime(text, formats[i], &tm);
 

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <pwd.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -19,12 +20,12 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/time_units.h"
 #include "toolkit/control/certs.h"
 #include "toolkit/control/host.h"
 #include "toolkit/control/certgen.h"
 
 enum {
-	DAY_S = 86400,
 	RENEW_BEFORE_DAYS = 30,
 	CA_DAYS_MIN = 3650,
 	CLOCK_SKEW_S = 3600,
@@ -383,7 +384,7 @@ certgen_run(const struct certgen_conf *conf, json_t *report, char err[CONF_ERR_L
 		snprintf(g.ca_key_path, PATH_MAX, "%.*s/private/" CERTS_CA_NAME ".key", DIR_MAX,
 			 conf->dir);
 	rc = ca_get(&g, report);
-	for (size_t i = 0; rc == 0 && i < sizeof(roles) / sizeof(roles[0]); i++)
+	for (size_t i = 0; rc == 0 && i < countof(roles); i++)
 		rc = role_get(&g, roles[i], report);
 	if (rc == 0)
 		rc = named_get(&g, CERT_AGENT, conf->agents, report);

@@ -2,6 +2,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,7 @@ cert_role_of(const X509 *cert)
 	int len = X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, name,
 					    sizeof(name));
 
-	for (size_t i = 0; i < sizeof(roles) / sizeof(roles[0]); i++)
+	for (size_t i = 0; i < countof(roles); i++)
 		if (len == (int)strlen(name) && strcmp(name, cert_role_name(roles[i])) == 0)
 			return roles[i];
 	return 0;

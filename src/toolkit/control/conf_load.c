@@ -6,6 +6,7 @@
  */
 #include <ctype.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -271,7 +272,7 @@ take_bool(struct loader *l, const char *text, enum conf_bool *ret, const char *k
 {
 	static const char *const words[] = {"false", "true", "no", "yes", "off", "on", "n", "y"};
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+	for (size_t i = 0; i < countof(words); i++) {
 		if (strcasecmp(text, words[i]) == 0) {
 			*ret = i % 2 ? CONF_TRUE : CONF_FALSE;
 			return 0;
@@ -411,7 +412,7 @@ take_unused(struct loader *l, const struct conf_field *f, const char *key)
 	for (uint32_t i = 0; i < l->unused_nr; i++)
 		if (l->unused[i] == f)
 			return;
-	if (l->unused_nr < sizeof(l->unused) / sizeof(l->unused[0]))
+	if (l->unused_nr < countof(l->unused))
 		l->unused[l->unused_nr++] = f;
 	conf_warn(l->file, key, "it has no effect in this implementation");
 }

@@ -1,5 +1,6 @@
 /* Reading the text format of Prometheus, as far as this project's daemons write it: see prom.h. */
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <curl/curl.h>
@@ -42,7 +43,7 @@ comment_parse(json_t *sets, char *line)
 		return;
 	if (strcmp(word, "HELP") == 0)
 		json_object_set_new(set_of(sets, name), "description", json_string(line));
-	for (size_t i = 0; strcmp(word, "TYPE") == 0 && i < sizeof(types) / sizeof(types[0]); i++)
+	for (size_t i = 0; strcmp(word, "TYPE") == 0 && i < countof(types); i++)
 		if (strcasecmp(line, types[i]) == 0)
 			json_object_set_new(set_of(sets, name), "type", json_string(types[i]));
 }

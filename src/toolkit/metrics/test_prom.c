@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -48,7 +49,7 @@ test_labels_stay_text(void **state)
 	    {"gr\xf6\"", "gr\\xf6\""},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		json_auto_t *value = label_read_back(cases[i][0]);
 
 		assert_string_equal(json_string_value(value), cases[i][1]);
@@ -60,7 +61,7 @@ test_a_long_label_is_cut_between_characters(void **state)
 {
 	static const char *const units[] = {"\"", "€", "𝄞", "\xff"};
 
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+	for (size_t i = 0; i < countof(units); i++) {
 		char text[4 * 3000 + 1];
 		char *end = text;
 		json_auto_t *value = NULL;
@@ -123,7 +124,7 @@ test_other_text_is_refused(void **state)
 	    "# TYPE a histogram\na_bucket 1",
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	for (size_t i = 0; i < countof(cases); i++)
 		assert_null(prom_parse(cases[i]));
 }
 

@@ -1,6 +1,7 @@
 /* Usage and quotas as JSON and as text: see quota.h. */
 #include "toolkit/reports/quota.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -158,7 +159,7 @@ usage_table_print(FILE *out, const json_t *report)
 {
 	static const char *const titles[] = {"Type",  "Name",       "Used", "Quota",
 					     "Files", "File Quota", "Use%"};
-	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	struct cli_table *table = cli_table_create(titles, countof(titles));
 
 	json_array_each (row, json_object_get(report, "usage")) {
 		double bytes = percent_of(row, QUOTA_BYTES), files = percent_of(row, QUOTA_FILES);

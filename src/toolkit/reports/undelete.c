@@ -1,6 +1,8 @@
 /* See undelete.h. */
 #include "toolkit/reports/undelete.h"
 
+#include <stdcountof.h>
+
 #include <uuid/uuid.h>
 
 #include <daos_errno.h>
@@ -75,7 +77,7 @@ kept_show(struct cli *cli, const char *pool, json_t *list)
 {
 	static const char *const titles[] = {"Label",        "UUID",      "Used",      "Owner",
 					     "Destroyed By", "Destroyed", "Kept Until"};
-	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	struct cli_table *table = cli_table_create(titles, countof(titles));
 
 	json_array_each (c, list) {
 		char used[USAGE_TEXT_LEN];

@@ -1,6 +1,7 @@
 /* See explain.h. Scripts match the beginning of an error, so explanations only follow it. */
 #include "toolkit/target/explain.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -48,7 +49,7 @@ permission_of(const char *command)
 	    {"rollback", "w (write) and d (destroy)"},
 	};
 
-	for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++)
+	for (size_t i = 0; i < countof(needs); i++)
 		if (strcmp(command, needs[i][0]) == 0)
 			return needs[i][1];
 	return tried.opened ? NULL : tried_write ? "w (write)" : "r (read)";

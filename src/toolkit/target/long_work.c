@@ -1,5 +1,6 @@
 /* What commands that run for a long time share: progress, and cleaning up after a signal. */
 #include <signal.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "toolkit/target/target.h"
@@ -29,7 +30,7 @@ ends_defer(void)
 {
 	static const int sigs[] = {SIGHUP, SIGINT, SIGPIPE, SIGTERM};
 
-	for (size_t i = 0; i < sizeof(sigs) / sizeof(sigs[0]); i++) {
+	for (size_t i = 0; i < countof(sigs); i++) {
 		struct sigaction act;
 
 		if (sigaction(sigs[i], NULL, &act) != 0 || act.sa_handler == SIG_IGN)

@@ -92,7 +92,7 @@ bound(struct conds *m, const struct expr *e, enum dfs_cond_op op, int64_t value)
 	if (e->field == DFS_FIELD_ATIME && at_least)
 		return ANY;
 	if (e->field >= DFS_FIELD_ATIME)
-		value = value / SECOND_NS - (value % SECOND_NS < 0);
+		value = value / SIGNED_SECOND_NS - (value % SIGNED_SECOND_NS < 0);
 	else if (value < 0)
 		return at_least ? ANY : &none;
 	else if (e->field != DFS_FIELD_SIZE && value > UINT32_MAX)

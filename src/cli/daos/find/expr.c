@@ -103,7 +103,7 @@ static const char *
 take_age(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
 {
 	char sign = *arg == '+' || *arg == '-' ? *arg++ : '\0', *end;
-	int64_t unit_ns = row->unit * SECOND_NS, at, oldest;
+	int64_t unit_ns = row->unit * SIGNED_SECOND_NS, at, oldest;
 	double n = strtod(arg, &end);
 
 	if ((!isdigit((unsigned char)*arg) && *arg != '.') || *end != '\0' || n * unit_ns > 9e18)
@@ -122,7 +122,7 @@ take_newer(struct parser *k, const struct primary *row, const char *arg, struct 
 
 	if (lstat(arg, &st) != 0)
 		return "a file that exists";
-	e->lo = st.st_mtim.tv_sec * SECOND_NS + st.st_mtim.tv_nsec + 1;
+	e->lo = st.st_mtim.tv_sec * SIGNED_SECOND_NS + st.st_mtim.tv_nsec + 1;
 	e->hi = INT64_MAX;
 	return NULL;
 }
@@ -132,7 +132,7 @@ take_date(struct parser *k, const struct primary *row, const char *arg, struct e
 {
 	time_t time;
 
-	if (!cli_time_parse(arg, &time) || __builtin_mul_overflow(time, SECOND_NS, &e->lo))
+	if (!cli_time_parse(arg, &time) || __builtin_mul_overflow(time, SIGNED_SECOND_NS, &e->lo))
 		return CLI_TIME_FORMS;
 	e->lo++;
 	e->hi = INT64_MAX;
@@ -472,7 +472,7 @@ expr_parse(struct cli *cli, uint32_t first, struct program *p)
 	struct timespec now;
 
 	clock_gettime(CLOCK_REALTIME, &now);
-	k.now_ns = now.tv_sec * SECOND_NS + now.tv_nsec;
+	k.now_ns = now.tv_sec * SIGNED_SECOND_NS + now.tv_nsec;
 	setlocale(LC_CTYPE, ""); /* for regular expressions */
 	p->max_depth = UINT32_MAX;
 	p->atimes_from_ns = INT64_MAX;

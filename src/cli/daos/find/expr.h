@@ -4,10 +4,11 @@
 
 #include <regex.h>
 
+#include "base/time_units.h"
 #include "cli/daos/find/search.h"
 
 enum { EXPR_NODES_MAX = 1024 };
-#define SECOND_NS 1000000000LL
+constexpr int64_t SIGNED_SECOND_NS = SECOND_NS; /* a file may be from before 1970 */
 
 enum expr_op {
 	EXPR_AND,

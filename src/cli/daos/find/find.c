@@ -14,7 +14,7 @@
 #include "client/dfs/core/layout.h"
 
 /* A mount that is not busy has stored an access time by then. */
-#define ATIMES_STORED_NS (2 * SECOND_NS)
+#define ATIMES_STORED_NS (2 * SIGNED_SECOND_NS)
 
 struct find {
 	struct search s;
@@ -47,7 +47,7 @@ ns_of(struct timespec t)
 {
 	int64_t ns;
 
-	if (__builtin_mul_overflow(t.tv_sec, SECOND_NS, &ns) ||
+	if (__builtin_mul_overflow(t.tv_sec, SIGNED_SECOND_NS, &ns) ||
 	    __builtin_add_overflow(ns, t.tv_nsec, &ns))
 		return t.tv_sec < 0 ? INT64_MIN : INT64_MAX;
 	return ns;
@@ -317,7 +317,7 @@ atimes_check(struct search *s, const char *path)
 		return 0;
 	if (since_ns != UINT64_MAX)
 		strftime(gap, sizeof(gap), "are complete only since %F %T",
-			 localtime_r(&(time_t){(time_t)(since_ns / SECOND_NS)}, &tm));
+			 localtime_r(&(time_t){(time_t)(since_ns / SIGNED_SECOND_NS)}, &tm));
 	if (p->deletes)
 		return cli_fail(s->cli, 0,
 				"refusing to delete in %s, whose access times %s; wait until they "

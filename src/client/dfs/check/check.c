@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -321,7 +322,7 @@ scan_print(const struct walk *w)
 	};
 
 	walk_print(w, "Done! (runtime: %ld sec)", runtime(w));
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		walk_print(w, "%" PRIu64 " %s", rows[i].value, rows[i].what);
 }
 

@@ -20,7 +20,7 @@ struct object {
 	bool named;                  /* a directory has an entry for it */
 	bool walked;                 /* a directory that has been queued */
 	uint16_t extension_group_nr; /* of a widened directory */
-	uint8_t kind;                /* enum leak_kind, if it is leaked */
+	enum leak_kind kind;         /* if it is leaked */
 	bool stays_lost;             /* an object of a program that has lost a part */
 };
 

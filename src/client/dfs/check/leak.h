@@ -4,7 +4,7 @@
 
 #include "client/dfs/names/names.h"
 
-enum leak_kind {
+enum leak_kind : uint8_t {
 	LEAK_FILE,
 	LEAK_DIRECTORY,
 	LEAK_SIDE,    /* a side object, or an orphan object */

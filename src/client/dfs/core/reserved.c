@@ -1,6 +1,7 @@
 /* The one list of reserved names, for copies, the S3 gateway and pydaos. */
 #include "client/dfs/core/reserved.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #define DECIMAL "0123456789"
@@ -32,7 +33,7 @@ matches(const struct pattern *p, const char *name)
 enum dfs_reserved
 dfs_name_reserved(const char *name, bool is_dir)
 {
-	for (size_t i = 0; name[0] == '.' && i < sizeof(patterns) / sizeof(patterns[0]); i++)
+	for (size_t i = 0; name[0] == '.' && i < countof(patterns); i++)
 		if (matches(&patterns[i], name))
 			return is_dir ? patterns[i].of_dir : patterns[i].of_file;
 	return DFS_NOT_RESERVED;

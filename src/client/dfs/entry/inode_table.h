@@ -15,7 +15,7 @@ struct retired_array {
 
 /* Where an entry was found, and when the request for it began (monotonic). */
 struct sighting {
-	uint8_t at; /* enum place_kind */
+	enum place_kind at;
 	struct dfs_inode *dir;
 	const char *name;    /* with dir; both may be NULL unless at is AT_NAME */
 	const uint8_t *body; /* NULL: it was not read */

@@ -1,4 +1,6 @@
 /* The struct stat of an entry. */
+#include <stdckdint.h>
+
 #include "base/ids/oid_range.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/core/idmap.h"
@@ -51,8 +53,7 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 		if (S_ISREG(e->mode)) {
 			st->st_size = (off_t)m->size;
 			if (m->chunk_nr == UINT32_MAX ||
-			    __builtin_mul_overflow(m->chunk_nr, st->st_blksize, &used) ||
-			    used > m->size)
+			    ckd_mul(&used, m->chunk_nr, st->st_blksize) || used > m->size)
 				used = m->size;
 		}
 		if (changed_since(e, m, &t))

@@ -54,7 +54,7 @@ enum { NLINK_MAX = 65000 };
 /* --- place.c: finding an inode by its id --- */
 
 struct place {
-	uint8_t at; /* enum place_kind */
+	enum place_kind at;
 	struct slot slot;
 	struct dfs_inode *dir; /* AT_NAME: counted; NULL for the root */
 	char key[DFS_MAX_NAME + 1];

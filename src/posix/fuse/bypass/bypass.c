@@ -12,8 +12,6 @@
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/intercept_job.h"
 
-enum { DAY_S = 86400 };
-
 static uint32_t
 to_ms(double seconds)
 {

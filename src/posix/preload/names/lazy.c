@@ -5,6 +5,7 @@
  * serves reads, writes, seeks and fstat(). Before any other call that it wraps, it opens the file
  * on the mount and puts that descriptor in the place.
  */
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/resource.h>
 
@@ -263,7 +264,7 @@ seek_work(struct lazy *l, struct use *u)
 		give_to_kernel(l, u);
 		return false;
 	}
-	if (u->err == 0 && (__builtin_add_overflow(u->off, (off_t)base, &u->off) || u->off < 0))
+	if (u->err == 0 && (ckd_add(&u->off, u->off, (off_t)base) || u->off < 0))
 		u->err = EINVAL;
 	if (u->err == 0)
 		l->position = u->off;

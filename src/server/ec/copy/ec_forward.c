@@ -11,6 +11,8 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
 
+#include <stdckdint.h>
+
 #include "base/cleanup.h"
 #include "base/coding/crc.h"
 #include "base/mem.h"
@@ -109,9 +111,8 @@ forward_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 	uint64_t len;
 	int rc;
 
-	if (m->rec_size == 0 || m->seq > UINT16_MAX ||
-	    __builtin_mul_overflow(m->recx.rx_nr, m->rec_size, &len) || len > OBJ_IO_BYTES_MAX ||
-	    m->bulk_len == 0 || rpc_bulk_desc_size(&desc) != len)
+	if (m->rec_size == 0 || m->seq > UINT16_MAX || ckd_mul(&len, m->recx.rx_nr, m->rec_size) ||
+	    len > OBJ_IO_BYTES_MAX || m->bulk_len == 0 || rpc_bulk_desc_size(&desc) != len)
 		return -DER_INVAL;
 	rc = ec_admit(svc, in, m, &cont);
 	if (rc != 0)

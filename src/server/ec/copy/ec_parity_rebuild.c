@@ -20,6 +20,7 @@
 #include <sys/param.h>
 
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "proto/feature.h"
 #include "proto/object/ec_proto.h"
 #include "proto/opcodes.h"
@@ -253,7 +254,7 @@ epoch_choose(const struct stripe *s, uint64_t *ret_epoch)
 			*ret_epoch = snapshot != UINT64_MAX ? snapshot : now;
 			return rc;
 		}
-		co_sleep_ns(PAUSE_MS * 1000000ull);
+		co_sleep_ns(PAUSE_MS * MS_NS);
 	}
 	return -DER_BUSY;
 }
@@ -267,7 +268,7 @@ stripe_encode(struct stripe *s)
 	struct records all = {0};
 	int rc = epoch_choose(s, &f.epoch);
 
-	s->b.deadline_ns = xs_now_ns(s->b.svc->xs) + CALL_MS * 1000000ull;
+	s->b.deadline_ns = xs_now_ns(s->b.svc->xs) + CALL_MS * MS_NS;
 	s->b.read_flags = EC_READ_UNCHANGED;
 	if (rc == 0)
 		rc = cells_pin(s, f.epoch, &all);

@@ -13,6 +13,7 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
 
+#include "base/time_units.h"
 #include "proto/object/ec_proto.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_group.h"
@@ -61,8 +62,8 @@ ec_resync_aggregate_request(void *arg, struct cont_shard *cont, const struct vos
 	if (b == NULL || svc->stopping)
 		return;
 	svc->catching_nr++;
-	if (ec_bind_any(svc, cont, oid->id, oid->shard, xs_now_ns(svc->xs) + CALL_MS * 1000000ull,
-			b) == 0 &&
+	if (ec_bind_any(svc, cont, oid->id, oid->shard, xs_now_ns(svc->xs) + CALL_MS * MS_NS, b) ==
+		0 &&
 	    cont->pool->map_ver == map_ver && may_aggregate(b) && b->away == 1u << b->g.me)
 		leader_request(b, dkey);
 	svc->catching_nr--;

@@ -17,6 +17,7 @@
 #include "base/coding/crc.h"
 #include "base/mem.h"
 #include "base/os/text_file.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "proto/transfer.pb-c.h"
 #include "server/engine/bench/bench_internal.h"
@@ -245,7 +246,7 @@ busy_ns(void)
 	text_file_value(line, sizeof(line), "", "/proc/thread-self/schedstat");
 	wait_ns = strtoull(line + strcspn(line, " "), NULL, 10);
 	getrusage(RUSAGE_THREAD, &use);
-	return wait_ns + (use.ru_utime.tv_sec + use.ru_stime.tv_sec) * 1000000000ull +
+	return wait_ns + (use.ru_utime.tv_sec + use.ru_stime.tv_sec) * SECOND_NS +
 	       (use.ru_utime.tv_usec + use.ru_stime.tv_usec) * 1000ull;
 }
 

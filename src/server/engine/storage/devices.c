@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "runtime/io_thread.h"
 #include "runtime/uring.h"
@@ -181,7 +182,7 @@ let_go_there(struct target *t, void *arg)
 			break;
 		if (ms >= CLOSE_MS)
 			return -DER_BUSY;
-		co_sleep_ns(CLOSE_POLL_MS * 1000000ull);
+		co_sleep_ns(CLOSE_POLL_MS * MS_NS);
 	}
 	return 0;
 }
@@ -336,7 +337,7 @@ tell_service(void *arg)
 	rc = e->ms == NULL ? -DER_AGAIN
 			   : ms_call(e->ms, OPC_MS_TARGET_OUT, &tell->req.base,
 				     &mgmt__target_out_rep__descriptor, &rep,
-				     xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
+				     xs_now_ns(e->sys) + LEASE_MS * MS_NS);
 	if (rc == 0) {
 		tell->version = ((const Mgmt__TargetOutRep *)rep)->map_version;
 		protobuf_c_message_free_unpacked(rep, NULL);
@@ -370,5 +371,5 @@ engine_may_drop_slow(struct engine *e)
 	req.rank = atomic_load(&e->rank);
 	req.only_slow = true;
 	return e->ms != NULL && ms_call(e->ms, OPC_MS_TARGET_OUT, &req.base, NULL, NULL,
-					xs_now_ns(e->sys) + ASK_SLOW_MS * 1000000ull) == 0;
+					xs_now_ns(e->sys) + ASK_SLOW_MS * MS_NS) == 0;
 }

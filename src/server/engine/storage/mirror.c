@@ -16,6 +16,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "proto/leases.h"
 #include "proto/msg.h"
 #include "runtime/io_thread.h"
@@ -30,7 +31,6 @@ enum {
 	HANGS_MS = LEASE_MS / 2,
 	PAUSE_NS_PER_BYTE = 60, /* a large state that keeps changing must not wear the drives */
 };
-#define NS_PER_MS 1000000ull
 
 struct image {
 	uint32_t ref_nr;
@@ -100,7 +100,7 @@ image_put(struct image *image)
 static bool
 has_lasted(const struct engine *e, uint64_t since_ns, uint32_t ms)
 {
-	return since_ns != 0 && xs_now_ns(e->sys) >= since_ns + ms * NS_PER_MS;
+	return since_ns != 0 && xs_now_ns(e->sys) >= since_ns + ms * MS_NS;
 }
 
 /* --- writing --- */
@@ -497,7 +497,7 @@ static void co_fn
 await_up_to(struct engine *e, enum mirror_kind last, uint32_t ms)
 {
 	const struct series *all = e->mirror->series;
-	uint64_t until_ns = xs_now_ns(e->sys) + ms * NS_PER_MS;
+	uint64_t until_ns = xs_now_ns(e->sys) + ms * MS_NS;
 
 	while ((is_busy(&all[MIRROR_ENGINE], ms) || is_busy(&all[last], ms)) &&
 	       co_waitq_wait(&e->mirror->progress, until_ns) == 0)

@@ -19,7 +19,8 @@ void engine_mirror_changed(struct engine *e, enum mirror_kind kind);
 void co_fn engine_mirror_await(struct engine *e);
 /* Write COPY_FILE or NEWS_FILE to the directory, and return the result of that. The drives get the
  * file even if the directory does not take it. */
-int co_fn engine_mirror_store(struct engine *e, const char *name, const struct blob *sealed);
+[[nodiscard]] int co_fn engine_mirror_store(struct engine *e, const char *name,
+					    const struct blob *sealed);
 /* Write the superblock and the keys to all drives, and wait for those that do not hang. */
 void co_fn engine_mirror_sync(struct engine *e);
 /* Try the drives again that have failed. */

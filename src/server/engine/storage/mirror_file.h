@@ -53,6 +53,6 @@ struct mirror_write {
 };
 /* Store a mirror durably. After an error or a crash the drive has this one or the last one.
  * -DER_NOSPACE. */
-int co_fn mirror_write(struct dev_dir *drive, struct mirror_write *w);
+[[nodiscard]] int co_fn mirror_write(struct dev_dir *drive, struct mirror_write *w);
 
 #endif

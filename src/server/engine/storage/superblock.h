@@ -74,7 +74,7 @@ struct superblock {
  */
 int co_fn sb_open(struct dev_dir *dir, struct xs *xs, struct superblock **ret_sb, bool *ret_new);
 /* Durable in both slots on return. After an error this state or the one before is stored. */
-int co_fn sb_write(struct superblock *sb);
+[[nodiscard]] int co_fn sb_write(struct superblock *sb);
 void sb_close(struct superblock *sb); /* NULL is fine */
 
 /* Copy the marks into two arrays, as messages have them, and return their number. */

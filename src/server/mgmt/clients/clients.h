@@ -22,7 +22,8 @@ const char *ms_node_machine(struct mgmt *mgmt, const struct st_node *node, const
 /* How often agents are to renew. */
 uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
 /* Commit a command that changes what a node holds. node may be empty; -DER_INVAL: it is no uuid. */
-int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *node);
+[[nodiscard]] int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd,
+					   const ProtobufCBinaryData *node);
 void ms_leases_forget(struct mgmt *mgmt);
 /* For how long the node of a session has been silent; UINT32_MAX for NULL. */
 uint32_t ms_session_silence(struct mgmt *mgmt, const struct st_handle *session);

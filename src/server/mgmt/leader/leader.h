@@ -230,9 +230,10 @@ struct mgmt {
 void ms_cmd_start(struct mgmt *mgmt, Ms__Cmd *cmd, uint32_t kind);
 void ms_cmd_ident(Ms__Cmd *cmd, const Mgmt__CmdId *id);
 /* Commit it. *ret_rep (NULL: not wanted) is to be freed; it may be empty. */
-int co_fn ms_commit(struct mgmt *mgmt, const Ms__Cmd *cmd, struct blob *ret_rep);
+[[nodiscard]] int co_fn ms_commit(struct mgmt *mgmt, const Ms__Cmd *cmd, struct blob *ret_rep);
 /* The same, for commands whose reply is an Ms.CmdRep: its number. */
-int co_fn ms_commit_number(struct mgmt *mgmt, const Ms__Cmd *cmd, uint64_t *ret_number);
+[[nodiscard]] int co_fn ms_commit_number(struct mgmt *mgmt, const Ms__Cmd *cmd,
+					 uint64_t *ret_number);
 int co_fn ms_confirm(struct mgmt *mgmt, bool lazy);
 /* Something for the leader's background work. */
 void ms_kick(struct mgmt *mgmt);

@@ -468,7 +468,7 @@ reap_conts(struct mgmt *mgmt)
 		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_FORGET);
 		cont_forget_args_set(
 		    &cmd, (struct cont_forget_args){.ended_before_ms = now_ms - MS_TOMB_LIFE_MS});
-		ms_commit(mgmt, &cmd, NULL);
+		(void)ms_commit(mgmt, &cmd, NULL);
 	}
 }
 

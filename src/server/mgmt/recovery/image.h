@@ -58,8 +58,8 @@ int unseal(struct arena *a, const void *buf, size_t len, const ProtobufCMessageD
 	   void *ret_msg);
 
 /* Replace a file atomically and durably. */
-int co_fn sealed_write(struct xs *xs, struct dev_dir *dir, const char *name,
-		       const struct blob *sealed);
+[[nodiscard]] int co_fn sealed_write(struct xs *xs, struct dev_dir *dir, const char *name,
+				     const struct blob *sealed);
 /* Read a sealed message from a file. Fails with -DER_NONEXIST, or as unseal(). */
 int co_fn sealed_read(struct arena *a, struct xs *xs, struct dev_dir *dir, const char *name,
 		      const ProtobufCMessageDescriptor *desc, void *ret_msg);
@@ -78,8 +78,8 @@ int co_fn image_fetch(bool fresh,
 int co_fn replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
 		       uint64_t *ret_raft_id);
 /* Replace the replica by the only one of a new service, for this rank of the image. */
-int co_fn replica_write(struct xs *xs, struct dev_dir *dir, const Rec__Image *image,
-			const struct st_rank *rank);
+[[nodiscard]] int co_fn replica_write(struct xs *xs, struct dev_dir *dir, const Rec__Image *image,
+				      const struct st_rank *rank);
 /* Delete the replica if it is of an earlier generation. -DER_NONEXIST: there is no such one. */
 int co_fn replica_retire(struct xs *xs, struct dev_dir *dir, uint64_t generation);
 /* Read the state of a stopped replica, with its whole log. The caller destroys it. */

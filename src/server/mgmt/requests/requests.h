@@ -104,6 +104,6 @@ int co_fn svc_loss_parted(struct mgmt *mgmt, struct ms_req *req);
 /* Returns whether the user could have had a pool handle that is not read-only. */
 bool ms_read_only_by_choice(const struct st_handle *pool_handle);
 /* Commits a command that answers with the uuid of a container. */
-int co_fn ms_commit_for_cont(struct mgmt *mgmt, const Ms__Cmd *cmd, uuid_t ret_cont);
+[[nodiscard]] int co_fn ms_commit_for_cont(struct mgmt *mgmt, const Ms__Cmd *cmd, uuid_t ret_cont);
 
 #endif
