@@ -9,9 +9,9 @@ proto_gen = []
 proto_gen_headers = []
 foreach name : ['mgmt', 'engine', 'agent', 'transfer', 'bench', 'metrics', 'health', 'recovery', 'quota', 'relay', 'share', 'delegs', 'history', 'undelete']
   gen = custom_target('proto_' + name,
-    input: name + '.proto',
+    input: 'messages' / name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],
-    command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
+    command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@/messages', '--c_out=@OUTDIR@', '@INPUT@'])
   proto_gen += gen
   proto_gen_headers += gen[1]
 endforeach
