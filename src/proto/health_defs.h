@@ -1,4 +1,4 @@
-/* Numbers and words of proto/health.proto. */
+/* Numbers and words of health.proto. */
 #ifndef PROTO_HEALTH_DEFS_H
 #define PROTO_HEALTH_DEFS_H
 

@@ -2,8 +2,8 @@
  * Every remote procedure: opcode, who serves it, what its bodies are.
  *
  * Tag 0 of a rank is its system xstream (management service replicas, pool control); tags 1..n are
- * its targets 0..n-1. Control bodies are protobuf messages of proto/mgmt.proto and
- * proto/engine.proto; object bodies use the compact codec of proto/object/obj_proto.h. Opcodes are
+ * its targets 0..n-1. Control bodies are protobuf messages of the files in messages/;
+ * object bodies use the compact codec of proto/object/obj_proto.h. Opcodes are
  * never reused. Each needs a row in senders.c.
  */
 #ifndef PROTO_OPCODES_H
@@ -40,12 +40,12 @@ enum proto_opc {
 	OPC_MS_CONT_WIDE = 0x0125, /* a class that would not survive a rack is about to be stored */
 	OPC_MS_CONT_WEAKEN = 0x0126, /* may a target store a class below the default rd_fac? */
 
-	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
+	OPC_MS_HEALTH = 0x0128,        /* health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */
 
-	OPC_MS_COPY_GET = 0x0138, /* proto/recovery.proto */
+	OPC_MS_COPY_GET = 0x0138, /* recovery.proto */
 
-	OPC_MS_RELAYED = 0x0170, /* proto/relay.proto */
+	OPC_MS_RELAYED = 0x0170, /* relay.proto */
 
 	OPC_MS_LOSS_RESET = 0x0136, /* proto/object/reset_defs.h */
 	OPC_MS_LOSS_PARTED = 0x0137,
@@ -53,19 +53,19 @@ enum proto_opc {
 	OPC_MS_POOL_RESIZE = 0x0130,
 	OPC_MS_SYSTEM_REMOVE = 0x0131,
 
-	OPC_MS_USAGE_REPORT = 0x0150, /* proto/quota.proto */
+	OPC_MS_USAGE_REPORT = 0x0150, /* quota.proto */
 	OPC_MS_USAGE_QUERY,
 	OPC_MS_QUOTA_SET,
 	OPC_MS_CONT_HANDLES,
 
-	OPC_MS_TOP = 0x0158, /* proto/share.proto */
+	OPC_MS_TOP = 0x0158, /* share.proto */
 	OPC_MS_LIMITS,
 	OPC_MS_EVICT_JOB,
 
-	OPC_MS_CONT_LIST_KEPT = 0x015b, /* proto/undelete.proto */
+	OPC_MS_CONT_LIST_KEPT = 0x015b, /* undelete.proto */
 	OPC_MS_CONT_UNDELETE,
 	OPC_MS_CONT_PURGE,
-	OPC_MS_HISTORY_ADD, /* proto/history.proto */
+	OPC_MS_HISTORY_ADD, /* history.proto */
 	OPC_MS_HISTORY_LIST,
 
 	OPC_MS_KEYS_LIST = 0x0168,
@@ -128,7 +128,7 @@ enum proto_opc {
 
 	OPC_ENG_DEVICE = 0x0320, /* from its daos_server: detach or attach a device */
 
-	OPC_ENG_COPY_DUE = 0x0338, /* proto/recovery.proto */
+	OPC_ENG_COPY_DUE = 0x0338, /* recovery.proto */
 
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */
@@ -136,24 +136,24 @@ enum proto_opc {
 	/* 0x0348 is the search of release 9 for weaker objects, which no engine may answer. */
 	OPC_ENG_WIDEST = 0x0349,
 
-	OPC_ENG_RELAY = 0x03a0, /* from clients: proto/relay.proto */
+	OPC_ENG_RELAY = 0x03a0, /* from clients: relay.proto */
 
 	OPC_ENG_REVOKE = 0x0351, /* Mgmt__Revocation */
 
-	OPC_ENG_USAGE_DUE = 0x0378, /* proto/quota.proto */
+	OPC_ENG_USAGE_DUE = 0x0378, /* quota.proto */
 	OPC_ENG_OVERHEAD,
 
-	OPC_ENG_TOP = 0x0388, /* proto/share.proto */
+	OPC_ENG_TOP = 0x0388, /* share.proto */
 
-	OPC_ENG_BENCH_START = 0x0368, /* proto/bench.proto */
+	OPC_ENG_BENCH_START = 0x0368, /* bench.proto */
 	OPC_ENG_BENCH_RESULT = 0x0369,
 
 	/* probes: any tag of any rank */
 	OPC_ENG_ECHO = 0x0361,     /* the reply is the request */
 	OPC_ENG_VERSION = 0x0362,  /* the reply is text, as in 2.8.0 */
-	OPC_ENG_TRANSFER = 0x0363, /* proto/transfer.proto */
+	OPC_ENG_TRANSFER = 0x0363, /* transfer.proto */
 
-	/* monitoring (proto/metrics.proto): tag 0 of any rank */
+	/* monitoring (metrics.proto): tag 0 of any rank */
 	OPC_ENG_METRICS = 0x0381,
 	OPC_ENG_LOG_MASK = 0x0382,
 

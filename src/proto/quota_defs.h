@@ -1,4 +1,4 @@
-/* Numbers in the messages of proto/quota.proto. */
+/* Numbers in the messages of quota.proto. */
 #ifndef PROTO_QUOTA_DEFS_H
 #define PROTO_QUOTA_DEFS_H
 

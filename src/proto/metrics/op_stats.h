@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-/* The numbers are part of proto/metrics.proto and of the clients' metrics files. */
+/* The numbers are part of metrics.proto and of the clients' metrics files. */
 enum op_kind {
 	OP_KIND_UPDATE,
 	OP_KIND_FETCH,

@@ -53,6 +53,7 @@
 #include <daos_prop.h>
 
 #include "base/codec.h"
+#include "base/ids/usage.h"
 #include "proto/object/dir_defs.h"
 #include "proto/object/obj_groups.h"
 #include "proto/caller.h"
@@ -104,7 +105,7 @@ struct obj_head {
 	struct dir_view dir;
 	uint64_t holder; /* the session whose rights this request does not recall, or 0 */
 	bool relies;     /* a commit of changes that were delayed under its rights */
-	uint8_t excess;  /* enum quota_excess */
+	enum quota_excess excess;
 	/* Not 0: a read or the commit of a transaction that has been restarting since then, by the
 	 * system's clock. */
 	uint64_t waits_since_ns;
@@ -288,9 +289,9 @@ struct obj_rw_rep {     /* update: epoch only (iod_nr 0) */
 	 * the data. For each single value the epoch of the version that was found. */
 	uint64_t *newest;
 	uint32_t newest_nr;
-	bool overwrites;    /* update, OBJ_RW_DELTAS: it has ended in records that existed */
-	uint8_t dir_advice; /* enum dir_advice */
-	uint8_t fill;       /* not 0: that of this target (proto/fill_defs.h) */
+	bool overwrites; /* update, OBJ_RW_DELTAS: it has ended in records that existed */
+	enum dir_advice dir_advice;
+	uint8_t fill; /* not 0: that of this target (proto/fill_defs.h) */
 	uint32_t target_id;
 };
 #define OBJ_PIECE_HOLE (1ull << 63)

@@ -14,6 +14,7 @@
 #include "base/bisect.h"
 #include "base/bounds.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/xs.h"
 #include "proto/object/atime_defs.h"
 #include "proto/object/summary_defs.h"
@@ -371,7 +372,7 @@ quota_reserve(struct quota_target *qt, struct cont_shard *cont, const struct obj
 	if (r == NULL)
 		return -DER_NONEXIST;
 	memcpy(r->client, m->head.client, sizeof(r->client));
-	r->until_ns = xs_now_ns(qt->shards->xs) + RESERVE_LEASE_MS * 1000000ull;
+	r->until_ns = xs_now_ns(qt->shards->xs) + RESERVE_LEASE_MS * MS_NS;
 	*ret_space = r->left;
 	return 0;
 }

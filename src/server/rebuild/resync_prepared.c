@@ -22,6 +22,7 @@
 
 #include "base/code_probe.h"
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch_apply.h"
@@ -353,7 +354,7 @@ old_committed(const struct stale *s, uint32_t i, bool *ret_yes, bool *ret_reques
 {
 	struct dtx_svc *svc = s->p->svc;
 	struct dtx_ref ref = dtx_wire_ref(&s->v[i].ref);
-	uint64_t deadline = xs_now_ns(svc->xs) + DTX_ASK_MS * 1000000ull;
+	uint64_t deadline = xs_now_ns(svc->xs) + DTX_ASK_MS * MS_NS;
 	struct dtx_group g;
 	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
 
@@ -509,7 +510,7 @@ static int co_fn
 is_undecided(const struct stale *s, uint32_t i, bool *ret_yes)
 {
 	struct dtx_ref ref = dtx_wire_ref(&s->v[i].ref);
-	uint64_t deadline = xs_now_ns(s->p->svc->xs) + DTX_ASK_MS * 1000000ull;
+	uint64_t deadline = xs_now_ns(s->p->svc->xs) + DTX_ASK_MS * MS_NS;
 	struct dtx_group g;
 	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
 

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-/* The numbers are stored, and are part of proto/metrics.proto. */
+/* The numbers are stored, and are part of metrics.proto. */
 enum dev_role {
 	DEV_ROLE_DATA = 1,
 	DEV_ROLE_META = 2,

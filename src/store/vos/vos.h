@@ -62,7 +62,8 @@ struct vos_pool_conf {
 	uint64_t stamp;      /* create: its first stamp; open: the least (integrity/vos_stamp.h) */
 	bool debug_shadow;   /* open: check every transaction against a replayed image (tests) */
 };
-int co_fn vos_pool_create(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *conf);
+[[nodiscard]] int co_fn vos_pool_create(struct dev_dir *dir, struct xs *xs,
+					const struct vos_pool_conf *conf);
 /* Recovers as needed. conf: uuid and sizes are not read. -DER_NONEXIST (the pool, or one of its
  * devices), -DER_DF_INVAL (not a VOS pool, or a device cut short), -DER_CSUM (rotten metadata),
  * -DER_DF_INCOMPT (format version). Which device it is goes to the log. */
@@ -139,8 +140,8 @@ struct vos_cont_conf {
 	uint32_t csum_chunk; /* bytes under one checksum of an array, at least CSUM_CHUNK_MIN */
 };
 /* conf NULL: no checksums. -DER_EXIST; -DER_INVAL: no such type, or too small a chunk. */
-int co_fn vos_cont_create_with(struct vos_pool *pool, const uuid_t uuid,
-			       const struct vos_cont_conf *conf);
+[[nodiscard]] int co_fn vos_cont_create_with(struct vos_pool *pool, const uuid_t uuid,
+					     const struct vos_cont_conf *conf);
 static inline int co_fn
 vos_cont_create(struct vos_pool *pool, const uuid_t uuid)
 {
@@ -157,7 +158,7 @@ struct vos_cont_space {
 void vos_cont_space(const struct vos_cont *cont, struct vos_cont_space *ret_space);
 /* Instant to the caller; space comes back in the background. Open handles get -DER_NO_HDL... from
  * then on. */
-int co_fn vos_cont_destroy(struct vos_pool *pool, const uuid_t uuid);
+[[nodiscard]] int co_fn vos_cont_destroy(struct vos_pool *pool, const uuid_t uuid);
 int co_fn vos_cont_list(struct vos_pool *pool, int (*fn)(const uuid_t uuid, void *arg), void *arg);
 
 /* --- order and transactions: what operations may ask for ---
@@ -333,7 +334,7 @@ int co_fn vos_update_check(struct vos_update *up);
 /* -DER_CSUM: the data do not agree with the checksums that came with them. -DER_REC2BIG: it would
  * change more than one log record can hold, as README.md says under "Limits"; -DER_AGAIN: only
  * until a snapshot is taken. */
-int co_fn vos_update_end(struct vos_update *up); /* frees up in every case */
+[[nodiscard]] int co_fn vos_update_end(struct vos_update *up); /* frees up in every case */
 void vos_update_cancel(struct vos_update *up);
 /* Would the conditions hold at its epoch? Nothing is changed or remembered by that. 0, -DER_EXIST,
  * -DER_NONEXIST; -DER_INPROGRESS: an intent decides that (order: without flags, to learn which). */
@@ -389,15 +390,17 @@ void vos_fetch_end(struct vos_fetch *f);
 
 /* Punch an object shard (dkey NULL), a dkey (akey_nr 0) or akeys. cond_flags: DAOS_COND_PUNCH.
  * Later updates revive. */
-int co_fn vos_punch(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch,
-		    uint64_t cond_flags, const daos_key_t *dkey, const daos_key_t *akeys,
-		    uint32_t akey_nr, const struct vos_opid *opid);
+[[nodiscard]] int co_fn vos_punch(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch,
+				  uint64_t cond_flags, const daos_key_t *dkey,
+				  const daos_key_t *akeys, uint32_t akey_nr,
+				  const struct vos_opid *opid);
 
 /* The same with an order (NULL = plain). */
-int co_fn vos_punch_ordered(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch,
-			    uint64_t cond_flags, const daos_key_t *dkey, const daos_key_t *akeys,
-			    uint32_t akey_nr, const struct vos_opid *opid,
-			    const struct vos_order *order);
+[[nodiscard]] int co_fn vos_punch_ordered(struct vos_cont *cont, const struct vos_oid *oid,
+					  uint64_t epoch, uint64_t cond_flags,
+					  const daos_key_t *dkey, const daos_key_t *akeys,
+					  uint32_t akey_nr, const struct vos_opid *opid,
+					  const struct vos_order *order);
 /* As vos_update_would(). */
 int co_fn vos_punch_would(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch,
 			  uint64_t cond_flags, const daos_key_t *dkey, const daos_key_t *akeys,
@@ -494,8 +497,8 @@ int co_fn vos_obj_max_epoch(struct vos_cont *cont, const struct vos_oid *oid, ui
  * stays. A read at an epoch whose history is gone gets -DER_TX_RESTART, never wrong data. Lowering
  * the floor brings nothing back. What is set already costs nothing.
  */
-int co_fn vos_cont_set_keep(struct vos_cont *cont, uint64_t floor, const uint64_t *keep,
-			    uint32_t keep_nr);
+[[nodiscard]] int co_fn vos_cont_set_keep(struct vos_cont *cont, uint64_t floor,
+					  const uint64_t *keep, uint32_t keep_nr);
 
 /* --- history --- */
 /* Merge versions and reclaim space of everything not needed by a read at an epoch in keep[] or at
@@ -675,8 +678,9 @@ struct vos_op {
 };
 
 /* Do all of them, or none, at one epoch. opid and order may be NULL. */
-int co_fn vos_apply(struct vos_cont *cont, uint64_t epoch, struct vos_op *ops, uint32_t op_nr,
-		    const struct vos_opid *opid, const struct vos_order *order);
+[[nodiscard]] int co_fn vos_apply(struct vos_cont *cont, uint64_t epoch, struct vos_op *ops,
+				  uint32_t op_nr, const struct vos_opid *opid,
+				  const struct vos_order *order);
 
 /* What a transaction read: an object shard (dkey NULL: its dkeys), a dkey (no akeys) or akeys. */
 struct vos_read {
@@ -716,9 +720,10 @@ enum vos_dtx_state {
  * -DER_EXIST, -DER_NONEXIST: conditions; -DER_ALREADY: this attempt is prepared, or the transaction
  * committed; -DER_STALE: a newer attempt is known, this one was aborted, or it is below the mark.
  */
-int co_fn vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t low_seq,
-			  const void *part, uint32_t part_len, struct vos_op *ops, uint32_t op_nr,
-			  struct vos_conflict *conflict);
+[[nodiscard]] int co_fn vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref,
+					uint64_t low_seq, const void *part, uint32_t part_len,
+					struct vos_op *ops, uint32_t op_nr,
+					struct vos_conflict *conflict);
 /* Turn a prepared attempt into a newer one at another epoch; its data stay. As a fresh prepare;
  * -DER_NONEXIST: `from` is not prepared. */
 int co_fn vos_dtx_move(struct vos_cont *cont, const struct vos_dtx_ref *from,
@@ -731,19 +736,19 @@ int co_fn vos_dtx_move(struct vos_cont *cont, const struct vos_dtx_ref *from,
  * another attempt is prepared, or it was aborted; -DER_STALE: below the mark, and nothing is
  * prepared.
  */
-int co_fn vos_dtx_commit(struct vos_cont *cont, const struct vos_dtx_ref *ref);
+[[nodiscard]] int co_fn vos_dtx_commit(struct vos_cont *cont, const struct vos_dtx_ref *ref);
 /* The same, but returns when readers see it: for who knows that it cannot get lost any more, since
  * everybody holds it, or has committed it. After a crash the intent may be there again. */
 int co_fn vos_dtx_enter(struct vos_cont *cont, const struct vos_dtx_ref *ref);
 /* Wait until nothing that was entered so far comes back as an intent. */
-int co_fn vos_dtx_sync(struct vos_cont *cont);
+[[nodiscard]] int co_fn vos_dtx_sync(struct vos_cont *cont);
 /* Nobody is deciding it any more, if it is still there (struct vos_op, led). */
 void vos_dtx_unled(struct vos_cont *cont, const struct vos_dtx_id *id);
 /* Drop attempts up to this one and refuse them from now on, whether one is prepared here or not. 0
  * too when a newer attempt is prepared, which stays. -DER_MISMATCH: committed. Never fails for want
  * of space: in a full heap it is refused for 20 s at least, while the pool is open; -DER_AGAIN if
  * there are too many of those, and nothing is prepared. */
-int co_fn vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref);
+[[nodiscard]] int co_fn vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref);
 
 /* What an intent touches. */
 struct vos_dtx_key {

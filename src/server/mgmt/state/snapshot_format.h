@@ -27,8 +27,8 @@ enum snap_kind {
 	SNAP_SESSION = 7,
 	SNAP_FENCE = 70,
 	SNAP_LAPSED = 71,
-	SNAP_CHANGE = 72, /* History.Entry of proto/history.proto */
-	SNAP_KEY = 80,    /* Mgmt.Key of proto/mgmt.proto */
+	SNAP_CHANGE = 72, /* History.Entry of history.proto */
+	SNAP_KEY = 80,    /* Mgmt.Key of mgmt.proto */
 	SNAP_END = 255,
 };
 
