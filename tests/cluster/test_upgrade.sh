@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests hung_engine_stops restart_meets_trouble restart_is_careful upgrade_from_10_0_0 shared_with_10_0_0 defaults_of_9_0_0
+full_tests hung_engine_stops restart_meets_trouble restart_is_careful upgrade_from_10_0_0 long_writes_with_10_0_0 shared_with_10_0_0 defaults_of_9_0_0
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
 never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild | .state == "idle" or (.state == "done" and .objects == 0 and (.degraded | not))'; }
@@ -193,6 +193,51 @@ upgrade_from_10_0_0() { # no writer stops, and no mount is made again
 	stop_server s5
 	PATH=$old/bin:$PATH launch s5 daos_server start
 	eventually says Errored dmg -l s5 system query
+}
+
+kill_long_writers() { # kill_long_writers PREFIX-OF-C1 SERVER:PREFIX...: the servers are killed too, one after the other
+	local node cont library server pid pids=()
+	rm -f "$work/long.stop"
+	for node in c1 c2; do
+		library=$prefix/lib64
+		[ $node = c2 ] || library=$1/lib64
+		for cont in rp ec; do
+			on $node env LD_PRELOAD="$library/libpil4dfs.so" LD_LIBRARY_PATH="$library" \
+				python3 "$helpers/programs/long_writers.py" "/srv/$cont/$node" "$work/long.stop" &
+			pids+=($!)
+		done
+	done
+	for server in "${@:2}"; do
+		sleep 5 # for the writers
+		kill_server "${server%%:*}"
+		PATH=${server#*:}/bin:$PATH start_server "${server%%:*}"
+		eventually joined adm 4
+		eventually redundancy_is tank normal
+	done
+	touch "$work/long.stop"
+	for pid in "${pids[@]}"; do wait "$pid"; done
+	[ "$(checksums c1)" = "$(checksums c2)" ]
+}
+
+long_writes_with_10_0_0() { # servers of both releases serve clients of both, and then all have the windows of level 11
+	local old
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}"
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 4
+	PATH=$old/bin:$PATH make_containers --size=3GiB
+	ln -sfn "$prefix" "$work/installed"
+	dmg system restart --rolling --ranks=2-3
+	replace_client c2 "$prefix"
+	kill_long_writers "$old" "s2:$old" "s4:$prefix"
+
+	dmg system restart --rolling --ranks=0
+	stop_server s2
+	start_server s2
+	eventually redundancy_is tank normal
+	replace_client c1 "$prefix"
+	eventually dmg system upgrade
+	eventually dmg pool upgrade tank
+	kill_long_writers "$prefix" "s2:$prefix" "s3:$prefix"
 }
 
 write_across_replacement() { # write_across_replacement FROM TO: the library is suspended for longer than its lease, mostly in a write
