@@ -357,6 +357,11 @@ env)
 	# shellcheck disable=SC2016 # the caller's shell expands it
 	printf 'export PATH=%q:$PATH\nexport DAOS_AGENT_DRPC_DIR=%q\nexport DAOS_CONTROL_CONFIG=%q\n' \
 		"$bin" "$DAOS_AGENT_DRPC_DIR" "$DAOS_CONTROL_CONFIG"
+	# Python searches /usr anyway, and PYTHONPATH would hide the wheel in an active virtual environment.
+	packages=("$prefix"/@libdir@/python3*/site-packages) wheels=("${VIRTUAL_ENV:-/dev/null}"/lib/python*/site-packages/pydaos)
+	# shellcheck disable=SC2016
+	[ "$prefix" = /usr ] || [ -d "${wheels[0]}" ] || [ ! -d "${packages[0]}/pydaos" ] ||
+		printf 'export PYTHONPATH=%q${PYTHONPATH:+:$PYTHONPATH}\n' "${packages[0]}"
 	! running "$s3_pid_file" daos_s3 || [ ! -r "$s3_settings" ] || cat "$s3_settings"
 	exit 0
 	;;
