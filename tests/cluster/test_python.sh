@@ -2,8 +2,8 @@
 # pydaos, as an ordinary user who has loaded the module. The programs are in python/.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests python_dicts python_files python_saves python_shared
-full_tests python_pandas python_torch python_ranks python_distributed python_arrays python_newer python_wheel python_full_pool
+default_tests python_local_env python_dicts python_files python_saves python_shared
+full_tests python_pandas python_torch python_ranks python_distributed python_tensors python_arrays python_newer python_wheel python_full_pool
 
 setup() {
 	qs --ranks 2 --size 2GiB --no-copy
@@ -27,6 +27,9 @@ with_mount() { # with_mount COMMAND...: container "files" is at $MOUNT
 	with_pydaos env MOUNT="$home1/files" "$@"
 }
 
+python_local_env() {
+	env -u PYTHONPATH -u LD_LIBRARY_PATH bash -ec 'eval "$(daos-local env --dir "$0")"; /usr/bin/python3 -B -c "import pydaos"' "$work/sys"
+}
 python_dicts() { with_pydaos python3 "$helpers/python/dicts.py"; }
 python_files() { with_mount python3 "$helpers/python/files.py"; }
 python_saves() { with_pydaos python3 "$helpers/python/saves.py"; }
@@ -63,6 +66,13 @@ python_distributed() { # DAOS_TEST_TORCH2 may name another interpreter, because 
 	with_mount env GLOO_SOCKET_IFNAME=lo "$python" "$helpers/python/sharded.py"
 }
 
+python_tensors() { # with the other interpreter, which also repeats python_torch
+	local python=${DAOS_TEST_TORCH2:-/usr/bin/python3}
+	"$python" -c 'import torch.distributed.checkpoint, safetensors' 2>/dev/null || skip "$python lacks PyTorch 2 or safetensors"
+	with_mount env GLOO_SOCKET_IFNAME=lo sh -ec '"$0" "$1/tensors.py"; "$0" "$1/torch_io.py" Training Datasets Checkpoints
+		rm -rf "$MOUNT"/__main__.Checkpoints.*' "$python" "$helpers/python"
+}
+
 python_arrays() { # with the other interpreter too, which has a newer fsspec
 	local python=${DAOS_TEST_TORCH2:-/usr/bin/python3}
 	"$python" -c 'import xarray, distributed, h5netcdf, h5py, scipy' 2>/dev/null || skip "$python lacks xarray, Dask, h5netcdf or SciPy"
@@ -91,9 +101,14 @@ python_wheel() {
 	chown -R "$user1" "$home1/source"
 	as_user python3 -m venv --system-site-packages --without-pip "$home1/venv"
 	local pip=("$home1/venv/bin/python" -m pip --disable-pip-version-check)
-	as_user env DAOS_PREFIX="$prefix" "${pip[@]}" wheel --no-index --no-build-isolation -w "$home1/dist" "$home1/source"
+	mkdir "$work/builder"
+	cp -a "$prefix"/{include,lib64,share} "$work/builder"
+	as_user env DAOS_PREFIX="$work/builder" "${pip[@]}" wheel --no-index --no-build-isolation -w "$home1/dist" "$home1/source"
 	as_user "${pip[@]}" install --no-index "$home1"/dist/pydaos-*-abi3-*.whl
-	rm -r "$home1/source"
+	rm -r "$home1/source" "$work/builder"
+	fails_with "set DAOS_PREFIX" as_user env PATH=/usr/bin "$home1/venv/bin/python" -c 'import pydaos'
+	as_user env PATH=/usr/bin DAOS_PREFIX="$prefix" "$home1/venv/bin/python" -c 'import pydaos'
+	omits PYTHONPATH env VIRTUAL_ENV="$home1/venv" daos-local env --dir "$work/sys"
 	as_user "$home1/venv/bin/python" -c '
 import fsspec, importlib.metadata, pathlib, sys
 fsspec.filesystem("daos").ls("tank/files")

@@ -36,7 +36,7 @@ dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', comm
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources,
-  'export/hints.c', 'export/position.c',
+  'core/zip_crc.c', 'export/hints.c', 'export/position.c',
   'find/pipeline.c', 'names/whole.c',
   link_whole: dfs_cold,
   link_args: '-Wl,--version-script=' + dfs_versions.full_path(), link_depends: dfs_versions,

@@ -9,6 +9,7 @@ site_packages = get_option('libdir') / 'python' + python_dep.version() / 'site-p
 # native.h says which versions have the stable ABI.
 shared_module(python_dep.version().version_compare('>= 3.11') ? '_native.abi3' : '_native',
   'native/module.c', 'native/handle.c', 'native/files.c', 'native/batch.c', 'native/kv.c', 'native/system.c',
+  'native/memory.c', 'native/vectors.c',
   name_prefix: '',
   c_args: warm_args,
   dependencies: [python_dep.partial_dependency(compile_args: true), libdfs_dep, libduns_dep],

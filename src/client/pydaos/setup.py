@@ -20,7 +20,7 @@ stable_abi = sys.version_info >= (3, 11)  # as in native/native.h
 setup(
     version=installed["release"],
     ext_modules=[Extension(
-        "pydaos._native", ["native/module.c", "native/handle.c", "native/files.c", "native/batch.c", "native/kv.c", "native/system.c"],
+        "pydaos._native", sorted(map(str, Path("native").glob("*.c"))),
         depends=["native/native.h"], py_limited_api=stable_abi,
         include_dirs=[f"{prefix}/include"], library_dirs=[libdir], runtime_library_dirs=[libdir],
         libraries=["dfs", "duns", "daos", "daos_common", "gurt", "uuid"], extra_compile_args=["-fvisibility=hidden"])],

@@ -3,22 +3,35 @@ import errno
 import io
 import os
 import pathlib
+import pickle
 import random
+import re
 import resource
 import signal
 import subprocess
+import sys
+import threading
+import time
 import unittest
 
 import torch
 from torch.utils.data import DataLoader
 
-from pydaos.torch import Checkpoint, Dataset, IterableDataset
+from pydaos.torch import Checkpoint, Dataset, IterableDataset, load_safetensors
 
 MIB = 1 << 20
 
 
 def decode(data):
     return torch.load(io.BytesIO(data))
+
+
+def labelled(data, path):
+    return int(data), int(path.split("/")[-2])
+
+
+def status_mib(field):
+    return int(re.findall(rf"{field}:\s*(\d+)", pathlib.Path("/proc/self/status").read_text())[0]) / 1024
 
 
 class Case(unittest.TestCase):
@@ -92,6 +105,31 @@ class Datasets(Case):
             self.assertEqual([b"".join(DataLoader(data, None, num_workers=2)) for data in ranks], shares)
         self.assertRaisesRegex(ValueError, "rank", IterableDataset, "tank", "files", rank=2, world_size=2)
 
+    def test_labels_and_shuffling(self):
+        for nr in range(41):
+            self.put(f"{nr // 10}/{nr:02}", b"%d" % nr)
+        place, expected = ("tank", "files", self.top), [(nr, nr // 10) for nr in range(41)]
+        self.assertEqual(Dataset(*place, labelled, with_path=True).__getitems__(range(41)), expected)
+        self.assertEqual(Dataset(*place, with_path=True)[12], (b"12", f"{self.top}/1/12"))
+
+        def shuffled(**options):
+            return IterableDataset(*place, labelled, with_path=True, shuffle=True, **options)
+
+        def order(data, epoch):
+            data.set_epoch(epoch)
+            return list(data)
+
+        whole = shuffled(seed=5)
+        orders = [order(whole, 0), order(whole, 1), order(shuffled(seed=6), 0), expected]
+        self.assertEqual((len(set(map(tuple, orders))), [sorted(one) for one in orders]), (4, [expected] * 4))
+        self.assertEqual(order(shuffled(seed=5, rank=1, world_size=2, drop_last=True), 1), orders[1][1:40:2])
+        for rank, context in enumerate(("fork", "spawn")):
+            data = pickle.loads(pickle.dumps(shuffled(seed=5, rank=rank, world_size=2)))
+            loader = DataLoader(data, None, num_workers=2, persistent_workers=True, multiprocessing_context=context)
+            for epoch in 0, 1:
+                data.set_epoch(epoch)
+                self.assertEqual(list(map(tuple, loader)), orders[epoch][rank::2])
+
     def test_links_and_changes(self):
         for name in "abc":
             self.put(name, b"1234")
@@ -160,6 +198,74 @@ class Checkpoints(Case):
         with self.assertWarnsRegex(RuntimeWarning, "never closed"):
             self.files.writer("f").write(b"new")
         self.assertEqual((os.listdir(self.mounted), opened(os.O_RDONLY).reader("f").read()), (["f"], b"old"))
+
+    def test_reader_keeps_its_version_and_does_not_double_the_memory(self):
+        tensors = [torch.full((16 * MIB,), 0.5), *(torch.full((25000,), float(nr)) for nr in range(600))]
+        with self.files.writer("f") as file:
+            torch.save(tensors, file)
+        data = (self.mounted / "f").read_bytes()
+        for change in (lambda: self.put("f", b"new"), (self.mounted / "f").unlink,
+                       lambda: (self.mounted / "f").write_bytes(bytes(len(data)))):
+            self.put("f", data)
+            pathlib.Path("/proc/self/clear_refs").write_text("5")
+            before = status_mib("VmRSS")
+            stream = self.files.reader("f")
+            change()
+            loaded = torch.load(stream)
+            self.assertLess(status_mib("VmHWM") - before, 1.3 * len(data) / MIB)
+            self.assertTrue(all(map(torch.equal, loaded, tensors)))
+            if (self.mounted / "f").exists() and (self.mounted / "f").stat().st_size == len(data):
+                self.assertRaisesRegex(OSError, "written into the file", stream.getvalue)
+            else:
+                self.assertTrue(stream.getvalue() == data)
+
+    def test_reader_is_a_bytes_io(self):
+        rng = random.Random(1)
+        data = rng.randbytes(16 * MIB + 5)
+        self.put("f", data)
+
+        def read_into(stream, nr):
+            buffer = bytearray(nr)
+            return stream.readinto(buffer), buffer
+
+        for last in (lambda s: s.getvalue(), lambda s: bytes(s.getbuffer()), lambda s: s.read(), lambda s: s.read1(MIB), list, next,
+                     lambda s: s.readline(), lambda s: s.readlines(), lambda s: s.write(b"x"), lambda s: s.writelines([b"y"]),
+                     lambda s: s.truncate(9 * MIB), lambda s: pickle.loads(pickle.dumps(s)).read(), lambda s: read_into(s, 10),
+                     lambda s: (s.seek(len(data) + 9), read_into(s, MIB), s.tell())):
+            at, nr = rng.randrange(len(data) - 20000), rng.randrange(20000, 9 * MIB)
+            ours, plain = [(s.seek(at), read_into(s, nr), s.tell(), s.seek(at + 10000), last(s), s.seek(0),
+                            read_into(s, 17 * MIB), s.getvalue())
+                           for s in (self.files.reader("f"), io.BytesIO(data))]
+            self.assertTrue(ours == plain)
+        with self.files.reader("f") as stream:
+            self.assertIsInstance(stream, io.BytesIO)
+        self.assertRaises(ValueError, stream.read, 1)
+
+    def test_other_threads_run_during_a_copy(self):
+        """This thread keeps the GIL unless it gives it away, and a write below 8 MiB only copies."""
+        data, turns, done = bytes(7 * MIB), [], threading.Event()
+
+        def take_turns():
+            while not done.wait(0.0001):
+                turns.append(1)
+
+        self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
+        self.addCleanup(done.set)
+        sys.setswitchinterval(1000)
+        threading.Thread(target=take_turns).start()
+        deadline, seen = time.monotonic() + 60, 0
+        while not seen and time.monotonic() < deadline:
+            file = self.files.writer("f")
+            turns.clear()
+            file.write(data)
+            seen = len(turns)
+            file.discard()
+        self.assertTrue(seen)
+
+    def test_safetensors_without_the_package(self):
+        header = b'{"w": {"dtype": "I16", "shape": [1, 2], "data_offsets": [0, 4]}}'
+        self.put("model.safetensors", len(header).to_bytes(8, "little") + header + b"\1\0\2\0")
+        self.assertEqual(load_safetensors("tank", "files", self.top)["w"].tolist(), [[1, 2]])
 
     def test_killed_writer(self):
         self.put("f", b"old")

@@ -170,6 +170,8 @@ PyInit__native(void)
 	    add_constants(module) != 0 || PyModule_AddFunctions(module, file_methods) != 0 ||
 	    PyModule_AddFunctions(module, batch_methods) != 0 ||
 	    PyModule_AddFunctions(module, kv_methods) != 0 ||
+	    PyModule_AddFunctions(module, memory_methods) != 0 ||
+	    PyModule_AddFunctions(module, vector_methods) != 0 ||
 	    PyModule_AddFunctions(module, system_methods) != 0)
 		Py_CLEAR(module);
 	return module;

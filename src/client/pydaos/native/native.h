@@ -50,6 +50,9 @@ void handles_close_all(void);
 
 enum { IN_FLIGHT_MAX = 256 };
 
+/* client/dfs/core/zip_crc.h */
+uint32_t dfs_zip_crc(const void *buf, size_t len);
+
 /* An open file or directory. It keeps its mount connected. */
 struct file {
 	PyObject *mount;
@@ -66,7 +69,9 @@ int as_file(PyObject *capsule, struct file **ret_file);
 extern PyMethodDef batch_methods[];
 extern PyMethodDef file_methods[];
 extern PyMethodDef kv_methods[];
+extern PyMethodDef memory_methods[];
 extern PyMethodDef system_methods[];
+extern PyMethodDef vector_methods[];
 
 /* These set an exception and return NULL: OSError for an errno value, DerError for a DER code. */
 PyObject *raise_errno(int err);

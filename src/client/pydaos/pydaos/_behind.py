@@ -8,6 +8,8 @@ from concurrent import futures
 from contextlib import suppress
 from typing import Callable
 
+from . import _native
+
 BEHIND_BYTES = 64 * 1024 * 1024
 
 
@@ -24,7 +26,7 @@ class WriteBehind:
         """Copy at most BEHIND_BYTES, wait for the piece before, and call `store` with the copy."""
         self._buffers.reverse()
         copy = memoryview(self._buffers[0])[:len(data)]
-        copy[:] = data
+        _native.copy(copy, data)
         self.wait()
         begun = threading.Event()
 

@@ -104,12 +104,8 @@ class Reader(io.RawIOBase):
     def load(self, most_bytes: int = sys.maxsize) -> io.BytesIO:
         """The rest of the file, read straight into the memory of a new stream."""
         self._opened()
-        stream, nr = io.BytesIO(), min(self.size - self._position, most_bytes)
-        if nr > 0:
-            stream.seek(nr - 1)
-            stream.write(b"\0")
-            self.readinto(stream.getbuffer())
-            stream.seek(0)
+        stream = io.BytesIO(bytes(max(min(self.size - self._position, most_bytes), 0)))  # large ones are neither cleared nor copied
+        self.readinto(stream.getbuffer())
         return stream
 
     def close(self) -> None:
@@ -319,7 +315,7 @@ class WriteBuffer(io.BufferedIOBase):
             self._store(data[:nr], BEHIND_BYTES)
             return nr
         nr = min(len(data), GATHER_BYTES - self._gathered_bytes)
-        self._gathered[self._gathered_bytes:self._gathered_bytes + nr] = data[:nr]
+        _native.copy(memoryview(self._gathered)[self._gathered_bytes:], data[:nr])
         self._gathered_bytes += nr
         if self._gathered_bytes == GATHER_BYTES:
             self._store_gathered(GATHER_BYTES)
@@ -362,7 +358,7 @@ class WriteBuffer(io.BufferedIOBase):
             return False
         try:
             with self._mount.naming(self._path):
-                self._publish_whole(self._gathered[:self._gathered_bytes], self._options.open_flags)
+                self._publish_whole(_native.copied(memoryview(self._gathered)[:self._gathered_bytes]), self._options.open_flags)
         except OSError as error:
             if error.errno not in NEEDS_HIDDEN:
                 raise

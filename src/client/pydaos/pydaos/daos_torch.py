@@ -1,4 +1,4 @@
 """Another name for `pydaos.torch`."""
-from .torch import Checkpoint, Dataset, IterableDataset, WriteBuffer
+from .torch import Checkpoint, Dataset, IterableDataset, WriteBuffer, load_safetensors
 
-__all__ = ["Checkpoint", "Dataset", "IterableDataset", "WriteBuffer"]
+__all__ = ["Checkpoint", "Dataset", "IterableDataset", "WriteBuffer", "load_safetensors"]

@@ -2,7 +2,9 @@
 from __future__ import annotations
 
 import errno
+import operator
 import os
+import random
 import stat
 import warnings
 from collections.abc import Callable, Iterator, Sequence
@@ -19,8 +21,8 @@ _Self = TypeVar("_Self", bound="_Files")
 _NAMED_MAX = 5  # omissions in a warning
 
 
-def transform_fn_default(data: bytearray) -> bytearray:
-    return data
+def transform_fn_default(data: bytearray, path: str | None = None) -> Any:
+    return data if path is None else (data, path)
 
 
 def _require_positive(**values: int) -> None:
@@ -72,12 +74,12 @@ def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, i
 class _Files:
     """What both kinds of dataset share."""
 
-    def __init__(self, pool: str | None, cont: str | None, path: str | os.PathLike[str] | None, transform_fn: Callable[[bytearray], Any],
-                 readdir_batch_size: int, dir_cache_size: int, readdir_workers: int) -> None:
+    def __init__(self, pool: str | None, cont: str | None, path: str | os.PathLike[str] | None, transform_fn: Callable[..., Any],
+                 readdir_batch_size: int, dir_cache_size: int, readdir_workers: int, with_path: bool) -> None:
         _require_positive(readdir_batch_size=readdir_batch_size, readdir_workers=readdir_workers)
         if not callable(transform_fn):
             raise TypeError(f"transform_fn must be a function, not {transform_fn!r}")
-        self._transform_fn = transform_fn
+        self._transform_fn, self._with_path = transform_fn, with_path
         self._dir_cache_size = dir_cache_size
         self._dirs: dict[str, _native.File] = {}
         self._mount = Mount(pool, cont, writable=False)
@@ -104,8 +106,11 @@ class _Files:
         for path, size in samples:
             parent, _, name = path.rpartition("/")
             requests.append((self._dirs.get(parent) or self._open_parent(parent, path), size, name))
-        return [self._transform_fn(result if isinstance(result, bytearray) else self._recover(result, path))
+        return [self._transform(result if isinstance(result, bytearray) else self._recover(result, path), path)
                 for (path, _), result in zip(samples, _native.read_files(tuple(requests)))]
+
+    def _transform(self, data: bytearray, path: str) -> Any:
+        return self._transform_fn(data, path) if self._with_path else self._transform_fn(data)
 
     def worker_init(self, worker_id: int | None) -> None:
         """May be given to `DataLoader` as `worker_init_fn`, as DAOS's pydaos requires. Workers need no preparation here."""
@@ -128,8 +133,8 @@ class Dataset(_Files, torch.utils.data.Dataset):
     `objects` has the paths and sizes of the files, sorted by path. The listing follows relative symbolic links to files, and skips
     reserved names. A `RuntimeWarning` names what else it leaves out: other symbolic links, links to containers, and special files.
 
-    The files of a batch are read in two round trips, up to 256 at a time. A subclass may override `__getitem__`, for example to add
-    labels. It then reads one file at a time, unless it overrides `__getitems__` too.
+    The files of a batch are read in two round trips, up to 256 at a time. Use `with_path` for labels. A subclass that overrides
+    `__getitem__` reads one file at a time, unless it overrides `__getitems__` too.
 
     Args:
         pool, cont: labels or UUIDs. `CONTAINER@SNAPSHOT` reads the files as they were in that snapshot.
@@ -138,12 +143,13 @@ class Dataset(_Files, torch.utils.data.Dataset):
         readdir_batch_size: the entries per call when directories are listed.
         dir_cache_size: how many directories stay open.
         readdir_workers: how many threads list directories.
+        with_path: `transform_fn` also gets the file's path, as it is in `objects`. Without a transform, a sample is that pair.
     """
 
     def __init__(self, pool: str | None = None, cont: str | None = None, path: str | os.PathLike[str] | None = None,
-                 transform_fn: Callable[[bytearray], Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
-                 dir_cache_size: int = 65536, readdir_workers: int = 16) -> None:
-        super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers)
+                 transform_fn: Callable[..., Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
+                 dir_cache_size: int = 65536, readdir_workers: int = 16, *, with_path: bool = False) -> None:
+        super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers, with_path)
 
     def __len__(self) -> int:
         return len(self.objects)
@@ -166,23 +172,45 @@ class IterableDataset(_Files, torch.utils.data.IterableDataset):
 
     The workers of a `DataLoader` each read their own share of the files. With `rank` and `world_size`, so do the ranks of a job. Their
     shares differ by at most one file, and `drop_last` leaves out the last files to make them equal.
+
+    With `shuffle`, the files are shuffled before they are divided. The order depends only on `seed`, which all ranks must share, and on
+    `set_epoch()`.
     """
 
     def __init__(self, pool: str | None = None, cont: str | None = None, path: str | os.PathLike[str] | None = None,
-                 transform_fn: Callable[[bytearray], Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
+                 transform_fn: Callable[..., Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
                  batch_size: int = 32, dir_cache_size: int = 65536, readdir_workers: int = 16, *, rank: int = 0, world_size: int = 1,
-                 drop_last: bool = False) -> None:
+                 drop_last: bool = False, with_path: bool = False, shuffle: bool = False, seed: int = 0) -> None:
         _require_positive(batch_size=batch_size, world_size=world_size)
         if not isinstance(rank, int) or not 0 <= rank < world_size:
             raise ValueError(f"rank must be an integer from 0 to world_size - 1, which is {world_size - 1}, not {rank!r}")
         self._batch_size, self._rank, self._world_size, self._drop_last = batch_size, rank, world_size, drop_last
-        super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers)
+        self._seed = operator.index(seed)
+        # In shared memory, so that persistent workers see a new epoch too.
+        self._epoch = torch.zeros((), dtype=torch.int64, device="cpu").share_memory_() if shuffle else None
+        super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers, with_path)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        self.__dict__.update(state)
+        if self._epoch is not None:
+            self._epoch.share_memory_()
+
+    def set_epoch(self, epoch: int) -> None:
+        """Choose the order of the next pass. Call it on all ranks before each pass, and never during one. The first epoch is 0."""
+        epoch = operator.index(epoch)
+        if self._epoch is not None:
+            self._epoch.fill_(epoch)
+
+    def _share(self) -> list[tuple[str, int]]:
+        worker, nr = torch.utils.data.get_worker_info(), len(self.objects)
+        of_rank = slice(self._rank, nr - (nr % self._world_size if self._drop_last else 0), self._world_size)
+        of_worker = slice(None) if worker is None else slice(worker.id, None, worker.num_workers)
+        if self._epoch is None:
+            return self.objects[of_rank][of_worker]
+        generator = torch.Generator().manual_seed(random.Random(f"{self._seed} {int(self._epoch)}").getrandbits(63))
+        return [self.objects[idx] for idx in torch.randperm(nr, generator=generator, device="cpu")[of_rank][of_worker].tolist()]
 
     def __iter__(self) -> Iterator[Any]:
-        worker = torch.utils.data.get_worker_info()
-        end = len(self.objects) - (len(self.objects) % self._world_size if self._drop_last else 0)
-        share = self.objects[self._rank:end:self._world_size]
-        if worker is not None:
-            share = share[worker.id::worker.num_workers]
+        share = self._share()
         for begin in range(0, len(share), self._batch_size):
             yield from self._load(share[begin:begin + self._batch_size])

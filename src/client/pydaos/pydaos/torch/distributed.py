@@ -5,33 +5,31 @@ The files have the format of PyTorch's `FileSystemWriter`, so `FileSystemReader`
 from __future__ import annotations
 
 import dataclasses
-import io
 import os
 import pickle
 import re
 import threading
-from collections.abc import Iterator
-from typing import Any, cast
+from typing import Any
 
 import torch
 from torch.futures import Future
 
-from .. import _native
 from .._mount import Mount, absolute
-from .._paths import LOOK, Opened
 from .._saves import Save, metadata_name, require_no_collective
-from .._streams import MIB, BufferedReader, WriteBuffer
+from ._fill import open_sources
 
 try:
-    from torch.distributed.checkpoint import filesystem, planner, storage
+    from torch.distributed.checkpoint import storage
 except ModuleNotFoundError as error:
     raise ImportError(f"pydaos.torch.distributed needs torch.distributed.checkpoint, which PyTorch {torch.__version__} lacks; "
                       "use PyTorch 2, or pydaos.torch.Checkpoint") from error
 
+from ._restore import blaming, restore
+from ._store import store
+
 __all__ = ["DaosReader", "DaosWriter"]
 
 _URL = re.compile(r"daos:/|[a-zA-Z][\w+.:-]*://")  # pathlib makes one slash of two
-_BATCH_BYTES = 64 * MIB
 
 
 def _finished(result: Any) -> Future[Any]:
@@ -85,6 +83,8 @@ class DaosWriter(_Directory, storage.StorageWriter):
 
     The checkpoint appears when all ranks have written their files. An earlier one in the same directory stays valid until then.
     Of saves that overlap, the one that began last stays. With `use_collectives=False`, that holds for the part of each rank by itself.
+
+    Tensors on the host are sent from their own memory. Those on a device pass through reused pinned memory.
     """
 
     def __init__(self, pool: str, cont: str, path: str | os.PathLike[str]) -> None:
@@ -120,40 +120,31 @@ class DaosWriter(_Directory, storage.StorageWriter):
     def write_data(self, plan: Any, save_planner: Any) -> Future[Any]:
         if not plan.items:
             return _finished([])
-        results, name = [], self._save().new_file_name(plan.storage_data)
-        with WriteBuffer(self._mount, absolute(self._save().directory, name)) as stream:
-            for item in plan.items:
-                offset, data = stream.tell(), save_planner.resolve_data(item)
-                if item.type == planner.WriteItemType.BYTE_IO:
-                    stream.write(data.getbuffer())
-                else:
-                    torch.save(_alone(data), stream)
-                length = stream.tell() - offset
-                place = filesystem._StorageInfo(name, offset, length)
-                results.append(storage.WriteResult(index=item.index, size_in_bytes=length, storage_data=place))
-        return _finished(results)
+        save = self._save()
+        return _finished(store(self._mount, save.directory, save.new_file_name(plan.storage_data), plan.items, save_planner))
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         metadata.storage_data = {result.index: result.storage_data for of_rank in results for result in of_rank}
         self._save().publish(pickle.dumps(metadata), {place.relative_path for place in metadata.storage_data.values()})
 
 
-def _alone(tensor: torch.Tensor) -> torch.Tensor:
-    """`torch.save()` of a view would store the whole tensor behind it."""
-    tensor = tensor.detach().cpu()
-    return tensor if tensor.untyped_storage().nbytes() == tensor.numel() * tensor.element_size() else tensor.clone()
-
-
 class DaosReader(_Directory, storage.StorageReader):
-    """Loads the checkpoint in the directory `path` of a POSIX container."""
+    """Loads the checkpoint in the directory `path` of a POSIX container.
+
+    A tensor whose type, shape and strides are the stored ones is filled directly. Any other gets a copy from the whole stored item.
+    A damaged or cut file raises an `OSError` with EBADMSG and its URL, which `load()` wraps in a `CheckpointException`.
+    """
 
     def __init__(self, pool: str, cont: str, path: str | os.PathLike[str]) -> None:
         super().__init__(pool, cont, path, writable=False)
         self._places: dict[Any, Any] = {}
 
     def read_metadata(self, *args: Any, **kwargs: Any) -> Any:
-        with BufferedReader(self._mount, absolute(self.path, metadata_name(kwargs.get("rank")))) as stream:
-            return pickle.load(stream)
+        path = absolute(self.path, metadata_name(kwargs.get("rank")))
+        source = open_sources(self._mount, [path])[path]
+        data = source.read(0, source.size)
+        with blaming(source, "the metadata"):
+            return pickle.loads(data)
 
     def set_up_storage_reader(self, metadata: Any, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
         self._places = metadata.storage_data
@@ -161,46 +152,6 @@ class DaosReader(_Directory, storage.StorageReader):
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
         return plans
 
-    def _batches(self, items: list[Any]) -> Iterator[dict[Any, list[Any]]]:
-        """The items by the stored piece that they need, for as many pieces as are read at once."""
-        batch: dict[Any, list[Any]] = {}
-        size = 0
-        for item in items:
-            if item.storage_index not in batch:
-                length = self._places[item.storage_index].length
-                if batch and size + length > _BATCH_BYTES:
-                    yield batch
-                    batch, size = {}, 0
-                size += length
-            batch.setdefault(item.storage_index, []).append(item)
-        yield batch
-
     def read_data(self, plan: Any, load_planner: Any) -> Future[Any]:
-        paths = {item.storage_index: absolute(self.path, self._places[item.storage_index].relative_path) for item in plan.items}
-        files = {}
-        for path, opened in self._mount.call_each(dict.fromkeys(paths.values(), ()), LOOK).items():
-            if isinstance(opened, int):
-                raise self._mount.error(opened, path)
-            files[path] = cast(Opened, opened).file
-        for batch in self._batches(plan.items):
-            ranges = tuple((files[paths[index]], self._places[index].offset, self._places[index].length) for index in batch)
-            for index, data in zip(batch, _native.read_ranges(ranges)):
-                if isinstance(data, int):
-                    raise self._mount.error(data, paths[index])
-                for item in batch[index]:
-                    if item.type == planner.LoadItemType.BYTE_IO:
-                        load_planner.load_bytes(item, io.BytesIO(data))
-                    else:
-                        _load_tensor(item, io.BytesIO(data), load_planner)
+        restore(self._mount, self.path, self._places, plan.items, load_planner)
         return _finished(None)
-
-
-def _load_tensor(item: Any, stream: io.BytesIO, load_planner: Any) -> None:
-    tensor = torch.load(stream, map_location="cpu", weights_only=True)
-    for dimension, (offset, length) in enumerate(zip(item.storage_offsets, item.lengths)):
-        tensor = tensor.narrow(dimension, offset, length)
-    target = load_planner.resolve_tensor(item).detach()
-    if target.size() != tensor.size():
-        raise ValueError(f"{item.storage_index.fqn} has the shape {tuple(tensor.size())} in the checkpoint, not {tuple(target.size())}")
-    target.copy_(tensor)
-    load_planner.commit_tensor(item, target)
