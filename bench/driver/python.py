@@ -1,14 +1,15 @@
-"""pydaos beside libdfs and the mount. python_io.py does the measuring, in Debian's Python, which has PyTorch."""
+"""pydaos beside libdfs and the mount. python_io.py measures in Debian's Python, and python_states.py in one with PyTorch 2."""
 import contextlib
 import glob
 import json
 import os
+import statistics
 from typing import Any
 
 from .interception import Client
 from .job import client_env
 from .mover import medians, rounds, stream_rates
-from .procs import Meter, call
+from .procs import Failed, Meter, call
 from .system import System
 from .table import Limit, Sample
 from .versus import Samples, Versus, older_system
@@ -18,6 +19,21 @@ TENSOR_MIB = 64
 BENCH = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 PROGRAM = "/usr/bin/python3", os.path.join(BENCH, "python_io.py")
 SAMPLE_BYTES, WRITER_NR = (110_000, 8000), 8
+# A way of python_states.py and the one beside it, each after its name; the unit; and the goal, as a multiple of the second.
+STATE_ROWS = [
+    ("dcp.save", "save", "local files", "save_files", "s/GB", None),
+    ("dcp.save", "save", "the older release", "older save", "s/GB", None),
+    ("dcp.load", "restore", "reading the same bytes", "read", "s/GB", 2),
+    ("dcp.load", "restore", "dcp.load without the data", "plan", "s/GB", None),
+    ("dcp.load", "restore", "local files", "restore_files", "s/GB", None),
+    ("dcp.load", "restore", "the older release", "older restore", "s/GB", None),
+    ("memory of dcp.load", "restore", "local files", "restore_files", "MiB", None),
+    ("memory of dcp.load", "restore", "the older release", "older restore", "MiB", None),
+    ("torch.load of reader()", "reader", "the older release", "older reader", "s/GB", None),
+    ("memory of that", "reader", "the older release", "older reader", "MiB", None),
+    ("load_safetensors", "model", "safetensors on a new mount", "model_mount", "s/GB", 1 / 3),
+    ("load_safetensors", "model", "safetensors on a local file", "model_file", "s/GB", None),
+]
 
 
 def python_env(system: System) -> dict[str, str]:
@@ -54,6 +70,34 @@ class Loader:
         result = self.client.result()
         meter.stop()
         return {"epoch": Sample(result["rate"], meter.own / result["ops"], meter.others(), {"client_cpu": result["cpu_s"] / result["ops"]})}
+
+
+class States:
+    """A process that saves and restores one state on a system, and in a local directory."""
+
+    def __init__(self, bench: Any, system: System, kind: str) -> None:
+        self.system, self.kind = system, kind
+        self.local = os.path.join(bench.scratch, f"state-{kind}")
+        os.makedirs(self.local, exist_ok=True)
+        self.client = Client([os.environ["DAOS_TEST_TORCH2"], "-W", "ignore", os.path.join(BENCH, "python_states.py"), kind, system.POOL,
+                              system.CONT], python_env(system))
+        for way in "prepare", "save", "restore":  # the first calls import modules
+            self.measure(way)
+
+    def close(self) -> None:
+        self.client.end()
+
+    def measure(self, way: str) -> dict[str, float]:
+        """The CPU time of the node is in seconds for each GB. A new mount has cached nothing."""
+        directory, dfuse = self.local, []
+        if way == "model_mount":
+            mount = self.system.mount(f"python{len(self.system.mounts)}")
+            way, directory, dfuse = "model_file", f"{mount}/{self.kind}", [self.system.mounts[mount].pid]
+        meter = Meter(dfuse)
+        self.client.begin(way, directory)
+        result = self.client.result()
+        meter.stop()
+        return {"s/GB": (result["cpu_s"] + meter.own) / result["bytes"] * 1e9, "MiB": max(result["more_mib"], 0.001)}
 
 
 class Python:
@@ -104,6 +148,23 @@ class Python:
         more_mib = max(0.001, *(run["more_mib"] for run in runs))
         add(GROUP, "memory beyond the tensors", more_mib, "MiB", Limit("the goal", 256.0, True), None, 256.0)
 
+    def state(self, kind: str) -> None:
+        """The ways take turns, and those of the older release have the prefix "older "."""
+        if "DAOS_TEST_TORCH2" not in os.environ:
+            raise Failed("set DAOS_TEST_TORCH2 to a Python with PyTorch 2 and safetensors, as tests/README.md shows")
+        rows = [row for row in STATE_ROWS if self.bench.args.older or not row[3].startswith("older ")]
+        ways = dict.fromkeys(way for row in rows for way in (row[1], row[3]))
+        with contextlib.ExitStack() as stack:
+            ours = older = stack.enter_context(contextlib.closing(States(self.bench, self.system, kind)))
+            if self.bench.args.older:
+                older = stack.enter_context(contextlib.closing(States(self.bench, stack.enter_context(older_system(self.bench)), kind)))
+            runs = [{way: (older if way.startswith("older ") else ours).measure(way.split()[-1]) for way in ways}
+                    for _ in range(self.bench.args.repeat)]
+        for name, way, other_name, other_way, unit, goal in rows:
+            value, base = (statistics.median(run[key][unit] for run in runs) for key in (way, other_way))
+            self.bench.table.add(GROUP, f"{kind} state: {name}", value, unit, Limit(other_name, base, True), None, goal and goal * base)
+
     def run(self) -> None:
-        for name, measure in (("Dataset", self.dataset), ("checkpoint", self.checkpoint)):
+        for name, measure in (("Dataset", self.dataset), ("checkpoint", self.checkpoint), ("large state", lambda: self.state("large")),
+                              ("small state", lambda: self.state("small"))):
             self.bench.attempt(GROUP, name, measure)
