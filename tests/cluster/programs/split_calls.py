@@ -28,6 +28,10 @@ def address_of(buffer) -> int:
     return ctypes.addressof(ctypes.c_char.from_buffer(buffer))
 
 
+class OtherSplit(AssertionError):
+    """The call has stood still at another size."""
+
+
 def write_around(fd: int, first_bytes: int, between) -> int:
     """Write first_bytes and a page in one call. Run between() when the former are stored, and return the call's result."""
     room, last = mmap.mmap(-1, 2 * MIB + PAGE, mmap.MAP_PRIVATE), bytearray(b"w" * PAGE)
@@ -41,7 +45,8 @@ def write_around(fd: int, first_bytes: int, between) -> int:
         call = pool.submit(libc.write, fd, ctypes.c_void_p(missing - first_bytes), first_bytes + PAGE)
         try:
             os.read(faults, 32)
-            assert there.stat().st_size == size + first_bytes, "the kernel has not split the call there"
+            if there.stat().st_size != size + first_bytes:
+                raise OtherSplit
             between()
         finally:
             fcntl.ioctl(faults, UFFDIO_COPY, struct.pack("5Q", missing, address_of(last), PAGE, 0, 0))
@@ -83,6 +88,21 @@ def truncations():
         with opened(flags, size) as fd:
             result = write_around(fd, first_bytes, lambda: [os.truncate(there, size + first_bytes + more) for more in (MIB, 1)])
             assert result == first_bytes + PAGE and there.read_bytes() == b"w" * (size + result)
+
+
+def truncated_after_early_bytes(kept: int) -> tuple[int, bytes]:
+    """The first part stores the rest of its chunk too, unless dfuse has missed the moment to see the call."""
+    for _ in range(20):
+        with contextlib.suppress(OtherSplit), opened(os.O_WRONLY, MIB // 2) as fd:
+            return write_around(fd, 3 * MIB // 2, lambda: os.truncate(there, kept)), there.read_bytes()
+    raise OtherSplit
+
+
+def early_bytes():
+    """What a truncation removes of the second part is stored again."""
+    assert truncated_after_early_bytes(MIB) == (MIB, b"w" * MIB)
+    for kept in 3 * MIB // 2, 7 * MIB // 4:
+        assert truncated_after_early_bytes(kept) == (3 * MIB // 2 + PAGE, b"w" * (2 * MIB + PAGE))
 
 
 def separate_calls():

@@ -726,6 +726,11 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		 h->holder.loss == LOST_NOTHING)
 		rc = append ? write_now(h, data, size, &at, &appended)
 			    : write_chain_store(h, &chained);
+	if (chained.size < size) {
+		node_lock(n);
+		size = pio.size = chained.size;
+		node_unlock(n);
+	}
 	rc = append_part_end(h, &appended, at, rc);
 	if (rc == 0 && kill && !fi->writepage) /* the write may have met a new set-id bit */
 		rc = node_kill_suid(req, n);

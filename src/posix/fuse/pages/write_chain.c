@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "client/array/merge.h"
@@ -17,6 +16,7 @@ enum {
 	IDLE_MAX = 256, /* chains of a file that are between two requests */
 	WATCH_MS = 1,
 	PAUSE_MAX_MS = 64,
+	EARLY_MAX = 4 << 20,
 };
 
 /* Under the node's lock. */
@@ -26,6 +26,8 @@ struct write_chain {
 	pid_t tid;
 	off_t off, end;
 	struct dfs_parts stored;
+	off_t early_end;  /* up to here, bytes of the next parts are stored, */
+	off_t call_start; /* of the call that has begun there */
 	uint32_t member_nr, sending_nr, checking_nr;
 	bool is_likely;  /* its last request was long, or cached and so may end anywhere */
 	bool is_watched; /* a job finds out when its call has ended */
@@ -306,27 +308,6 @@ write_chain_resume_locked(struct handle *h, const struct saved_call *s)
 
 /* --- storing --- */
 
-/* Return the offset at which the caller's write has begun, or -1. The position of a descriptor
- * moves only when the call ends. */
-static off_t
-call_start(const struct node *n)
-{
-	const pid_t tid = caller_id(n->vol->d, request_tid());
-	unsigned long args[SYSCALL_ARG_NR];
-	const long call = caller_syscall_settled(tid, args);
-	const bool has_offset = call == SYS_pwrite64 || call == SYS_pwritev ||
-				(call == SYS_pwritev2 && (long)args[3] != -1);
-	off_t position;
-	uint64_t ino;
-
-	if (call == SYS_sendfile || call == SYS_splice || call == SYS_copy_file_range)
-		return INT64_MAX; /* they make many writes on a local file system too */
-	if ((!has_offset && call != SYS_write && call != SYS_writev && call != SYS_pwritev2) ||
-	    !caller_descriptor(tid, (int)args[0], &ino, &position) || ino != node_ino(n))
-		return -1;
-	return has_offset ? (off_t)args[3] : position;
-}
-
 /* The loss of what an earlier call has stored is no reason to fail. */
 static int
 stored_check(struct handle *h, struct dfs_parts *stored, bool fails_in_doubt)
@@ -337,7 +318,7 @@ stored_check(struct handle *h, struct dfs_parts *stored, bool fails_in_doubt)
 
 	if (rc != ENODATA)
 		return rc;
-	start = call_start(h->node);
+	start = write_call_get(h->node, true).start;
 	return (start >= 0 ? start < end : fails_in_doubt) ? EINTR : 0;
 }
 
@@ -363,6 +344,7 @@ chain_check_locked(struct handle *h, struct write_chain *c, bool fails_in_doubt)
 	int rc;
 
 	c->checking_nr++;
+	c->early_end = 0; /* the check does not cover those bytes */
 	rc = chain_await_locked(h->node, c, &c->sending_nr);
 	stored = c->stored;
 	node_unlock(h->node);
@@ -377,8 +359,69 @@ chain_check_locked(struct handle *h, struct write_chain *c, bool fails_in_doubt)
 	return rc;
 }
 
+/* Return the bytes from the end of a request to that of its chunk, if it may store them. They lie
+ * beyond the kernel's size, so no page here is outdated if their own request never comes. */
+static size_t
+chunk_rest_locked(const struct handle *h, const struct chained_write *w)
+{
+	const struct node *n = h->node;
+	const uint64_t end = w->off + w->size;
+	daos_size_t chunk_bytes;
+
+	if (w->is_cached || !is_likely_split(w->off, w->size, false) || h->has_o_direct ||
+	    n->paged || n->opened->cached_nr > 0 || end <= n->size.newest ||
+	    dfs_get_chunk_size(h->obj, &chunk_bytes) != 0)
+		return 0;
+	if (chunk_bytes > EARLY_MAX)
+		chunk_bytes = DFUSE_WRITE_MAX;
+	return roundup(end, chunk_bytes) - end;
+}
+
+/* Shift the range that a part stores to the bounds of chunks. The lock is released meanwhile. */
+static void
+part_align_locked(const struct handle *h, struct chained_write *w)
+{
+	struct node *n = h->node;
+	const struct write_chain *c = w->chain;
+	const off_t end = w->off + (off_t)w->size, early_end = c->early_end, start = c->call_start;
+	const size_t rest = early_end < end ? chunk_rest_locked(h, w) : 0;
+
+	if (c->member_nr > 1 || c->is_watched || (early_end <= w->off && rest == 0))
+		return;
+	node_unlock(n);
+	w->call = write_call_get(n, false);
+	if (early_end > w->off && w->call.start == start && start < w->off)
+		w->early_bytes = MIN(early_end, end) - w->off;
+	if (rest > 0 && w->call.end > end)
+		w->unsent = write_call_peek(n->vol->d, &w->call, w->data, w->off, w->size,
+					    MIN(rest, (size_t)(w->call.end - end)));
+	node_lock(n);
+}
+
+/* The request that brings the unsent bytes would tell other nodes of them, but it may never come.
+ */
 static int
-part_send_locked(struct handle *h, const struct chained_write *w, d_sg_list_t *sgl)
+part_write(struct handle *h, const struct chained_write *w, const struct dfs_parts *earlier)
+{
+	const uint64_t end = w->off + w->size;
+	d_iov_t iov[2];
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = iov};
+	int rc;
+
+	if (w->early_bytes == w->size)
+		return 0;
+	d_iov_set(&iov[0], (char *)w->data + w->early_bytes, w->size - w->early_bytes);
+	if (w->unsent != NULL)
+		d_iov_set(&iov[sgl.sg_nr++], w->unsent->bytes, w->unsent->len);
+	rc = dfs_write_part(h->obj, &sgl, w->off + w->early_bytes, earlier);
+	if (rc == 0 && w->unsent != NULL && dfs_obj_must_tell(h->obj))
+		rc = dfs_obj_tell(h->obj, PAGES_WRITTEN,
+				  (struct deleg_range){end, end + w->unsent->len});
+	return rc;
+}
+
+static int
+part_send_locked(struct handle *h, const struct chained_write *w)
 {
 	struct write_chain *c = w->chain;
 	int rc = chain_await_locked(h->node, c, &c->checking_nr);
@@ -388,17 +431,44 @@ part_send_locked(struct handle *h, const struct chained_write *w, d_sg_list_t *s
 		return rc ?: EINTR;
 	c->sending_nr++;
 	node_unlock(h->node);
-	rc = dfs_write_part(h->obj, sgl, w->off, &earlier);
+	rc = part_write(h, w, &earlier);
 	node_lock(h->node);
 	if (rc == 0)
 		stored_note_locked(h, w);
+	if (rc == 0 && w->unsent != NULL) {
+		c->early_end = w->off + (off_t)(w->size + w->unsent->len);
+		c->call_start = w->call.start;
+	}
 	if (--c->sending_nr == 0 && c->checking_nr > 0)
 		job_wake(c);
 	return rc;
 }
 
+static bool
+lacks_room(int rc)
+{
+	return rc == ENOSPC || rc == EDQUOT;
+}
+
+/* A truncation may have removed the early bytes, and a full pool may have room for the part alone.
+ */
+static int
+part_try_locked(struct handle *h, struct chained_write *w)
+{
+	int rc = part_send_locked(h, w);
+	const bool repeats = w->unsent != NULL && lacks_room(rc);
+
+	if (rc == EAGAIN)
+		w->early_bytes = 0;
+	if (repeats) {
+		unsent_put(w->unsent);
+		w->unsent = NULL;
+	}
+	return repeats ? part_send_locked(h, w) : rc;
+}
+
 int
-write_chain_store(struct handle *h, const struct chained_write *w)
+write_chain_store(struct handle *h, struct chained_write *w)
 {
 	d_iov_t iov = {.iov_buf = (void *)w->data, .iov_buf_len = w->size, .iov_len = w->size};
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
@@ -407,7 +477,8 @@ write_chain_store(struct handle *h, const struct chained_write *w)
 	if (w->chain == NULL)
 		return dfs_write(h->obj->dfs, h->obj, &sgl, w->off, NULL);
 	node_lock(h->node);
-	for (uint64_t ms = 0; (rc = part_send_locked(h, w, &sgl)) == EAGAIN;
+	part_align_locked(h, w);
+	for (uint64_t ms = 0; (rc = part_try_locked(h, w)) == EAGAIN;
 	     ms = MIN(2 * ms + 1, PAUSE_MAX_MS)) {
 		node_unlock(h->node);
 		rc = ms > 0 ? job_wait(&ms, ms * MS_NS) : 0; /* a truncation is in progress */
@@ -415,6 +486,13 @@ write_chain_store(struct handle *h, const struct chained_write *w)
 		if (rc != 0 || (rc = chain_check_locked(h, w->chain, w->fails_in_doubt)) != 0)
 			break;
 	}
+	if (lacks_room(rc) &&
+	    w->early_bytes > 0) { /* the call has to count all that it has stored */
+		w->size = w->early_bytes;
+		w->chain->is_broken = true;
+		rc = 0;
+	}
 	node_unlock(h->node);
+	unsent_put(w->unsent);
 	return rc;
 }

@@ -1,12 +1,12 @@
 /*
  * Keeping the truncation of another client from falling between the parts of a write that is no
  * append. Adjacent writes of one thread form a chain, because they may be one call. README.md has
- * the rule.
+ * the rule, and says how the parts of a call come to store whole chunks.
  */
 #ifndef POSIX_FUSE_PAGES_WRITE_CHAIN_H
 #define POSIX_FUSE_PAGES_WRITE_CHAIN_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/write_call.h"
 
 struct chained_write {
 	const char *data;
@@ -15,12 +15,16 @@ struct chained_write {
 	bool is_cached;
 	bool fails_in_doubt;       /* it may well be a later part */
 	struct write_chain *chain; /* NULL: the request is a whole call */
+	size_t early_bytes;        /* at its beginning, which an earlier part has stored */
+	struct unsent *unsent;     /* what it is to store for the next part, or NULL */
+	struct write_call call;    /* if it has either */
 };
 
 /* Call when the request arrives, and write_chain_leave() before its answer. */
 int write_chain_join(struct handle *h, struct chained_write *w);
-/* EINTR: a truncation has removed an earlier part, or what may be one. */
-int write_chain_store(struct handle *h, const struct chained_write *w);
+/* EINTR: a truncation has removed an earlier part, or what may be one. A full pool may reduce
+ * w->size, and the answer then has to be short. */
+int write_chain_store(struct handle *h, struct chained_write *w);
 void write_chain_leave(struct handle *h, const struct chained_write *w, int rc);
 
 /* The running request has the lock of the inode, so no write is under way. */
