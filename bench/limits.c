@@ -30,6 +30,7 @@
 
 #include <liburing.h>
 
+#include "base/coding/aes_gcm.h"
 #include "base/coding/crc.h"
 #include "base/coding/ec.h"
 
@@ -655,6 +656,33 @@ memcpy_run(struct limits *l, const struct limit *x)
 	return 0;
 }
 
+/* One operation encrypts a record, and decrypts and verifies it. */
+static int
+cipher_run(struct limits *l, const struct limit *x)
+{
+	static const uint8_t key[AES_128], nonce[AES_GCM_NONCE];
+	struct aes_gcm *seal = aes_gcm_create(AES_128), *open = aes_gcm_create(AES_128);
+	char *plain = buffer(x->size), *record = buffer(x->size);
+	bool works = seal != NULL && open != NULL && aes_gcm_set_key(seal, key, AES_ENCRYPT) &&
+		     aes_gcm_set_key(open, key, AES_DECRYPT);
+	uint8_t tag[AES_GCM_TAG];
+	uint64_t ops = 0;
+	struct watch w;
+
+	for (w = begin(); works && elapsed(&w) < l->seconds; ops++)
+		works = aes_gcm_begin(seal, nonce, NULL, 0) &&
+			aes_gcm_update(seal, record, plain, x->size) && aes_gcm_tag(seal, tag) &&
+			aes_gcm_begin(open, nonce, NULL, 0) &&
+			aes_gcm_update(open, plain, record, x->size) && aes_gcm_verify(open, tag);
+	if (works)
+		report(x, (double)ops, elapsed(&w), clock_s(CLOCK_PROCESS_CPUTIME_ID) - w.cpu);
+	aes_gcm_destroy(open);
+	aes_gcm_destroy(seal);
+	free(record);
+	free(plain);
+	return works ? 0 : -EIO;
+}
+
 static int
 parity_run(struct limits *l, const struct limit *x)
 {
@@ -758,6 +786,7 @@ static const struct limit limits[] = {
     {"memcpy-4k", "4 KiB at a time over 256 MiB", memcpy_run, 4096, 1, 0},
     {"memcpy-1m", "1 MiB at a time over 256 MiB", memcpy_run, 1 << 20, 1, 0},
     {"crc32c", "CRC-32C of 64 KiB in cache", crc_run, 65536, 1, 0},
+    {"aes-gcm", "a record of 16 KiB in cache, encrypted and decrypted", cipher_run, 16384, 1, 0},
     {"parity-2p1", "the parity of EC_2P1 for 64 KiB in cache", parity_run, 65536, 1, 0},
     {"memory-read", "dependent random reads over 256 MiB", chase_run, 64, 1, 0},
 };

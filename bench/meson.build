@@ -45,7 +45,7 @@ alias_target('bench_checkpoints', limits, count_trips, hold_flushes, loads)
 alias_target('bench_cores', limits, count_trips, lock_times, count_fuse, cores_dfs, cores_posix)
 
 # They work: not how fast.
-test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c', 'parity-2p1'],
+test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c', 'aes-gcm', 'parity-2p1'],
   suite: 'bench')
 test('bench_md', posix_md, args: ['-n', '2', '-t', '0.05', '-m', '200', meson.current_build_dir()],
   suite: 'bench')

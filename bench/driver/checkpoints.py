@@ -19,7 +19,6 @@ from .flushes import serial_flushes
 from .interception import Client
 from .io500 import GRACE_S
 from .job import client_env
-from .network import cipher_s_per_mib
 from .procs import MIB, Failed, Meter, call, cpu_of, thread_files, wait_idle
 from .site import POOL
 from .system import System, unmount
@@ -190,7 +189,7 @@ class Floors:
     def measured(cls, bench: Any, site: EncryptedSite) -> "Floors":
         stream = json.loads(call([*site.inside(CLIENT), bench.tool("limits"), "-n", f"/run/netns/{site.namespace('s0')}",
                                   "-a", site.address(0), "-t", str(bench.args.time), "tcp-stream"]))
-        floors = cls(stream["cpu_us_per_op"] / 2e6, cipher_s_per_mib() / 2,
+        floors = cls(stream["cpu_us_per_op"] / 2e6, 64 / 2 / bench.memory_rate("aes-gcm"),
                      16 / bench.memory_rate("crc32c"), 16 / bench.memory_rate("parity-2p1"))
         for name, seconds in vars(floors).items():
             bench.table.add(GROUP, f"floor: {name}", per_gib(seconds), "ms/GiB", Limit("-", None))
