@@ -1,8 +1,9 @@
 /* The records of a connection with TLS, from a peer that chooses each of their bytes. Every test
- * runs without and with workers. */
+ * runs without workers, with three, and with one that never begins a job of the connection. */
 #include "net/rpc/test_client.h"
 
 #include <errno.h>
+#include <semaphore.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -567,6 +568,35 @@ struct body {
 };
 
 static void
+hang(void *arg)
+{
+	sem_t *sems = arg;
+
+	sem_post(&sems[0]);
+	sem_wait(&sems[1]);
+}
+
+static int co_fn
+beside_hung_worker(void *arg)
+{
+	const struct body *body = arg;
+	struct workers_job job;
+	sem_t sems[2];
+	int rc;
+
+	if (workers_nr() == 0) /* this machine has one core */
+		return 0;
+	sem_init(&sems[0], 0, 0);
+	sem_init(&sems[1], 0, 0);
+	workers_start(&job, hang, sems);
+	sem_wait(&sems[0]);
+	rc = body->fn(nullptr);
+	sem_post(&sems[1]);
+	workers_finish(&job);
+	return rc;
+}
+
+static void
 run(void **state)
 {
 	const struct body *body = *state;
@@ -579,6 +609,9 @@ run(void **state)
 		assert_int_equal(xs_call(xs, body->fn, nullptr), 0);
 		workers_end(xs);
 	}
+	workers_begin(xs, 1);
+	assert_int_equal(xs_call(xs, beside_hung_worker, *state), 0);
+	workers_end(xs);
 	xs_destroy(xs);
 }
 
