@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -409,7 +410,7 @@ test_keys(void **state)
 	assert_memory_not_equal(tcp_ep(p.a.ep)->memory_keys.secret,
 				tcp_ep(p.b.ep)->memory_keys.secret, MAC_KEY_BYTES);
 	tcp_ep(p.b.ep)->memory_keys = (struct memory_keys){.secret = {1}};
-	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++) {
+	for (size_t i = 0; i < countof(expected); i++) {
 		fab_mr_close(p.b.ep, p.mr);
 		assert_int_equal(fab_mr_open(p.b.ep, p.b_mem, SIZE, FAB_REMOTE_READ, &p.mr), 0);
 		assert_int_equal(p.mr->key, expected[i]);

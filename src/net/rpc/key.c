@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <endian.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -112,7 +113,7 @@ memory_keys_init(struct memory_keys *keys, const struct env *env)
 bool
 memory_key_next(struct memory_keys *keys, uint64_t *ret_key)
 {
-	const size_t idx = keys->counter % (sizeof(keys->next) / sizeof(keys->next[0]));
+	const size_t idx = keys->counter % countof(keys->next);
 
 	if (idx == 0 &&
 	    !hmac(keys->secret, &keys->counter, sizeof(keys->counter), (uint8_t *)keys->next))

@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <openssl/core_names.h>
 #include <openssl/kdf.h>
+#include <openssl/params.h>
 
 #include "base/codec.h"
 #include "base/coding/aes_gcm.h"

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <semaphore.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -322,7 +323,7 @@ split_records(void *arg)
 	    {31, 50000},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		session_begin();
 		records_add(t.block, BLOCK, cases[i][0]);
 		check_message_arrives(cases[i][1]);
@@ -380,8 +381,8 @@ damaged_records(void *arg)
 	/* The type, the version, the length, the data, the inner type and the tag. */
 	static const size_t bytes[] = {0, 2, 4, 1000, FULL_RECORD - TLS_TAG - 1, FULL_RECORD - 1};
 
-	for (size_t r = 0; r < sizeof(records) / sizeof(records[0]); r++)
-		for (size_t b = 0; b < sizeof(bytes) / sizeof(bytes[0]); b++) {
+	for (size_t r = 0; r < countof(records); r++)
+		for (size_t b = 0; b < countof(bytes); b++) {
 			session_begin();
 			records_add(t.block, BLOCK, TLS_PLAIN_MAX);
 			t.wire[records[r] * FULL_RECORD + bytes[b]] ^= 1;
@@ -483,7 +484,7 @@ answers_of_many_lengths(void *arg)
 		uint32_t lens[60];
 		size_t nr = 0, total = 0;
 
-		for (; nr < sizeof(lens) / sizeof(lens[0]) && total < BLOCK; nr++) {
+		for (; nr < countof(lens) && total < BLOCK; nr++) {
 			const uint32_t records = rand_r(&seed) % (1 + round % 10);
 			const uint32_t extra = 1 + rand_r(&seed) % 100;
 
