@@ -63,6 +63,7 @@ enum targets_op { /* of a PoolTargetsReq. Stored. */
 		  TARGETS_REBUILD_START = 6,
 		  TARGETS_REBUILD_STOP = 7,
 		  TARGETS_RELEASE = 8, /* drained ranks give their space back */
+		  TARGETS_ACCEPT_LOSS = 9, /* level 11: pending exclusions become final */
 };
 /* What an engine is to do with storage that is older than what its rank has had. */
 enum outdated_verdict {

@@ -350,8 +350,8 @@ fail_excluded(struct cli *cli)
 {
 	return cli_fail(cli, -DER_BUSY,
 			"failed to create container: its rd_fac does not cover the pool's excluded "
-			"ranks, which hold other users' protected data; ask the administrator to "
-			"reintegrate them or to accept the loss");
+			"ranks, whose data can still come back; give it a higher rd_fac, or ask the "
+			"administrator to reintegrate them or to run 'dmg pool accept-loss'");
 }
 
 static int
@@ -649,9 +649,9 @@ run_set_prop(struct cli *cli)
 		if (rc == -DER_BUSY && daos_prop_entry_get(prop, DAOS_PROP_CO_STATUS) != NULL)
 			rc = cli_fail(cli, rc,
 				      "failed to set container %s to HEALTHY: that would give up "
-				      "other users' protected data on the pool's excluded ranks; "
-				      "ask the administrator to reintegrate them, or to turn "
-				      "protect off",
+				      "other users' data on the pool's excluded ranks; ask the "
+				      "administrator to reintegrate them, or to run 'dmg pool "
+				      "accept-loss'",
 				      t.cont);
 		else if (rc != 0)
 			rc = cli_fail_der(cli, rc, "failed to set properties on container %s%s",

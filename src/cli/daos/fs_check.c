@@ -190,8 +190,7 @@ run_walk(struct cli *cli, struct walk_args a)
 		rc = cli_fail(
 		    cli, -DER_RF,
 		    "container %s is UNCLEAN; ask the administrator whether its ranks can return, "
-		    "because 'daos container set-prop %s %s status:HEALTHY' makes the loss final "
-		    "for the whole pool",
+		    "because 'daos container set-prop %s %s status:HEALTHY' makes the loss final",
 		    t.cont, t.pool, t.cont);
 	if (daos_handle_is_valid(t.coh))
 		daos_cont_close(t.coh, NULL);

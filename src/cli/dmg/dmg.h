@@ -110,6 +110,7 @@ int run_cont_change(struct cli *cli); /* undelete, purge and unprotect */
 /* --- targets.c --- */
 /* exclude, drain, reintegrate, release and extend */
 int run_pool_targets(struct cli *cli);
+int run_pool_accept_loss(struct cli *cli);
 int run_pool_query_targets(struct cli *cli);
 /* For every pool that has the ranks. ranks: taken. */
 int dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks);

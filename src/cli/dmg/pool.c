@@ -798,6 +798,8 @@ static const struct cli_opt query_targets_opts[] = {
 };
 #define POOL_ARG "<pool label or UUID>"
 const struct cli_cmd dmg_pool_cmds[] = {
+    {"accept-loss", NULL, "give up the data on ranks that were excluded by force; there is no way back",
+     POOL_ARG, NULL, NULL, run_pool_accept_loss, 1, 1},
     {"create", NULL, "create a pool", "<pool label>", create_opts, NULL, run_create, 1, 2},
     {"delete-acl", NULL, "remove an entry of the access control list", POOL_ARG, delete_acl_opts,
      NULL, run_pool_delete_acl, 1, 1},

@@ -1,5 +1,5 @@
-/* dmg pool exclude, drain, reintegrate, extend, release, rebuild and query-targets; dmg system
- * remove. */
+/* dmg pool exclude, drain, reintegrate, extend, release, accept-loss, rebuild and query-targets;
+ * dmg system remove. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -308,6 +308,21 @@ run_pool_query_targets(struct cli *cli)
 	pool_targets_print(cli, json_object_get(rep, "Infos"));
 	cli_respond(cli, rep);
 	return 0;
+}
+
+int
+run_pool_accept_loss(struct cli *cli)
+{
+	const char *pool = cli_arg(cli, 0);
+	int rc = dmg_call(cli, "pool-targets",
+			  json_pack("{s:s,s:s}", "pool", pool, "op", "accept-loss"), DMG_CHANGE_MS,
+			  NULL, NULL);
+
+	if (rc == 0)
+		fprintf(cli_out(cli),
+			"The exclusion is final. 'dmg system query' lists the containers that stay "
+			"UNCLEAN until their owners accept the loss.\n");
+	return rc;
 }
 
 static int

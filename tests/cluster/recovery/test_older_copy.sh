@@ -32,7 +32,7 @@ go_back() { # go_back STOPPED-RANK LOST-RANK
 	dmg system stop --force --ranks="$2"
 	dmg system start --ranks="$1"
 	eventually dmg pool exclude "$pool" --ranks="$2" --force
-	fails_with 'final for the whole pool' daos filesystem scan "$pool" c
+	fails_with 'makes the loss final' daos filesystem scan "$pool" c
 	fails_with 'which is UNCLEAN' daos filesystem copy --src "daos://$pool/c" --dst copy
 	daos container set-prop "$pool" c status:HEALTHY
 	dmg system history --pool "$pool" | grep accept-exclusion

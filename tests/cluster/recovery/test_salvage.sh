@@ -105,7 +105,7 @@ relink_over_quota() {
 	mounted copies_found 8
 }
 
-create_while_excluded() { # a user cannot give up the protected data of others
+create_while_excluded() { # a user cannot give up the data of others
 	local rank
 	need_users
 	fresh shared
@@ -113,40 +113,42 @@ create_while_excluded() { # a user cannot give up the protected data of others
 	as_user daos container create shared early
 	mounted copies_store
 	rank=$(rank_of /)
+	fails_with 'no forced exclusion' dmg pool accept-loss shared
 	dmg system stop --ranks="$rank"
 	dmg pool exclude shared --ranks="$rank" --force --wait
-	dmg pool set-prop shared protect:on
-	fails_with "other users' protected data" as_user daos container create --type=POSIX shared scratch
-	fails_with "other users' protected data" as_user daos container set-prop shared early status:HEALTHY
+	fails_with 'dmg pool accept-loss' as_user daos container create --type=POSIX shared scratch
+	fails_with 'dmg pool accept-loss' daos container create shared scratch
+	fails_with "other users' data" as_user daos container set-prop shared early status:HEALTHY
 	as_user daos container create --type=POSIX --properties=rd_fac:1 shared covered
 	dmg system start --ranks="$rank"
 	dmg pool reintegrate shared --ranks="$rank" --wait
 	mounted copies_found 8
 
-	dmg pool set-prop shared protect:off
-	daos container set-prop shared c protect:on
 	dmg system stop --ranks="$rank"
 	dmg pool exclude shared --ranks="$rank" --force --wait
-	fails_with "other users' protected data" as_user daos container create shared scratch
-	fails_with "other users' protected data" as_user daos container set-prop shared early status:HEALTHY
-	dmg container unprotect shared c
+	dmg pool accept-loss shared
+	dmg system history --pool shared | grep 'pool accept-loss'
+	daos container get-prop shared c status | grep UNCLEAN
 	as_user daos container create --type=POSIX shared own
-	dmg system history --container own | grep accept-exclusion
+	as_user daos container set-prop shared early status:HEALTHY
 	dmg system start --ranks="$rank"
 }
 
-accept_while_protected() { # only the protection of other users' containers counts
+accept_while_protected() { # an owner gives up what is hers, and protect changes nothing
 	need_users
 	fresh guarded --properties=protect:on
 	allow_users guarded
-	as_user daos container create --properties=protect:on guarded theirs
+	as_user daos container create guarded theirs
 	dmg system stop --ranks=3
 	dmg pool exclude guarded --ranks=3 --force --wait
-	fails_with 'turn protect off' daos container set-prop guarded c status:HEALTHY
+	fails_with "other users' data" daos container set-prop guarded c status:HEALTHY
+	dmg pool set-prop guarded protect:off
+	fails_with "other users' data" daos container set-prop guarded c status:HEALTHY
 	daos container get-prop guarded c status | grep UNCLEAN
-	dmg container unprotect guarded theirs
+	dmg container set-owner guarded theirs --user root@
 	daos container set-prop guarded c status:HEALTHY
-	as_user daos container set-prop guarded theirs status:HEALTHY
+	dmg system history --container c | grep accept-exclusion
+	daos container set-prop guarded theirs status:HEALTHY
 	dmg system start --ranks=3
 }
 

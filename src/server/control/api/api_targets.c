@@ -22,6 +22,7 @@ static const char *const op_names[] = {
     [TARGETS_REINTEGRATE] = "reintegrate",   [TARGETS_EXTEND] = "extend",
     [TARGETS_REPLACE] = "replace",           [TARGETS_REBUILD_START] = "rebuild start",
     [TARGETS_REBUILD_STOP] = "rebuild stop", [TARGETS_RELEASE] = "release",
+    [TARGETS_ACCEPT_LOSS] = "accept-loss",
 };
 
 static bool
@@ -91,7 +92,7 @@ do_pool_targets(struct call *call)
 	uint32_t replaced_nr = 0;
 	int rc;
 
-	for (uint32_t op = TARGETS_EXCLUDE; op <= TARGETS_RELEASE; op++)
+	for (uint32_t op = TARGETS_EXCLUDE; op <= TARGETS_ACCEPT_LOSS; op++)
 		if (strcmp(op_names[op], str_of(call, "op")) == 0)
 			req.op = op;
 	if (req.op == 0)

@@ -58,8 +58,8 @@ apply_cont_create(struct ap *a)
 	cont->modify_hlc = a->cmd->now_hlc;
 	/* Placement would put some of its objects on the excluded targets. */
 	if (state_exclusions_affect(a->st, cont)) {
-		if (state_exclusions_affect_protected(a->st, pool,
-						      user_of(a->st, &req->pool_handle))) {
+		if (state_exclusions_refuse(a->st, pool, user_of(a->st, &req->pool_handle),
+					    STEP_CREATE)) {
 			state_cont_free(a->st, cont);
 			return -DER_BUSY;
 		}
@@ -334,7 +334,7 @@ apply_cont_prop_set(struct ap *a)
 	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
 		return ap_rd_fac_drop(a, cont); /* below level 9 */
 	if (accepts_loss && state_exclusions_affect(a->st, cont) &&
-	    state_exclusions_affect_protected(a->st, cont->pool, user_of(a->st, &req->cont_handle)))
+	    state_exclusions_refuse(a->st, cont->pool, user_of(a->st, &req->cont_handle), STEP_ACCEPT))
 		return -DER_BUSY;
 	if (label != NULL) {
 		const struct st_cont *other = state_cont_by_label(cont->pool, label->str);

@@ -299,6 +299,9 @@ ap_pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *
 		return replace(a, pool, &set);
 	case TARGETS_RELEASE:
 		return release(a->st, pool, &set);
+	case TARGETS_ACCEPT_LOSS:
+		state_exclusions_complete(a->st, pool);
+		return 0;
 	case TARGETS_REBUILD_START:
 	case TARGETS_REBUILD_STOP:
 		st_move_stop(&pool->move, req->op == TARGETS_REBUILD_STOP, a->st->now_ms);

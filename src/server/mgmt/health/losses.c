@@ -5,6 +5,7 @@
  */
 #include <sys/param.h>
 
+#include "proto/feature.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
@@ -128,8 +129,8 @@ start_holders_command(struct health *h, const struct st_cont *cont)
 					    health_ranks_text(h, h->scratch, barred_nr));
 }
 
-/* Describe a pending exclusion. The caller has set the command that accepts the loss. A command
- * that starts the ranks replaces it, if one can help. */
+/* Describe a pending exclusion. The finding's command starts the ranks if that can help, and
+ * otherwise accepts the loss. */
 static void
 exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 {
@@ -138,13 +139,22 @@ exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 
 	health_cost(h, &state_pending_exclusions, &in_pool);
 	start = start_holders_command(h, cont);
-	f->text = health_text(
-	    h,
-	    "%s The forced exclusion can still be taken back. Two steps make it final for the "
-	    "whole pool; after 'dmg pool set-prop %s protect:on', both are refused if they would "
-	    "cost another user data. One is a new container whose rd_fac does not cover the "
-	    "excluded ranks. The other is '%s', which accepts the loss.",
-	    f->text, health_pool_name(h, cont->pool), f->command);
+	f->text = health_text(h, "%s The forced exclusion can still be taken back.", f->text);
+	if ((h->st->features & FEAT_LEVEL_11) != 0) {
+		f->command =
+		    health_text(h, "dmg pool accept-loss %s", health_pool_name(h, cont->pool));
+		f->text = health_text(h,
+				      "%s '%s' makes it final for the whole pool. Until then, a "
+				      "new container needs an rd_fac that covers the excluded ranks.",
+				      f->text, f->command);
+	} else {
+		f->text = health_text(
+		    h,
+		    "%s Until 'dmg system upgrade', any user can make it final for the whole pool, "
+		    "with a new container or with '%s'. 'dmg pool set-prop %s protect:on' prevents "
+		    "that.",
+		    f->text, f->command, health_pool_name(h, cont->pool));
+	}
 	f->loses = in_pool.loses;
 	f->command = start != NULL ? start : f->command;
 }

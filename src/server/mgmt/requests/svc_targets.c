@@ -1,6 +1,6 @@
 /*
  * Serves an administrator's requests about the targets of a pool: exclude, drain, reintegrate,
- * extend, replace, release, and starting or stopping a rebuild.
+ * extend, replace, release, accepting a loss, and starting or stopping a rebuild.
  *
  * The leader first checks that the ranks run, that the data will fit, and that nothing is lost
  * without --force. It then commits one command (apply/apply_rebuild.c) and sends the new map. A
@@ -16,6 +16,7 @@
 
 #include "base/bounds.h"
 #include "base/bytes.h"
+#include "proto/feature.h"
 #include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/leader/cost.h"
@@ -23,6 +24,7 @@
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/drain_classes.h"
 #include "server/mgmt/requests/requests.h"
+#include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/state/pools/state_groups.h"
 #include "server/mgmt/state/pools/pool_size.h"
 
@@ -382,6 +384,21 @@ check_classes(struct change *c)
 		   : refuse(c, -DER_DOMAIN, "%s", text);
 }
 
+static int
+check_acceptance(struct change *c, const struct st_pool *pool)
+{
+	if ((c->mgmt->st->features & FEAT_LEVEL_11) == 0)
+		return refuse(c, -DER_NOTSUPPORTED,
+			      "this needs 'dmg system upgrade'; until then, set an UNCLEAN "
+			      "container to status:HEALTHY");
+	if (!state_exclusions_pend(pool))
+		return refuse(c, -DER_ALREADY,
+			      "pool %s has no forced exclusion that could be taken back; the owner "
+			      "of an UNCLEAN container sets it to status:HEALTHY",
+			      pool->label);
+	return 0;
+}
+
 static int co_fn
 check(struct change *c, const struct st_pool *pool)
 {
@@ -390,6 +407,8 @@ check(struct change *c, const struct st_pool *pool)
 
 	if (op == TARGETS_REBUILD_START || op == TARGETS_REBUILD_STOP)
 		return 0;
+	if (op == TARGETS_ACCEPT_LOSS)
+		return check_acceptance(c, pool);
 	if (c->set.rank_nr == 0)
 		return refuse(c, -DER_INVAL, "no ranks are named");
 	if (op == TARGETS_REPLACE)

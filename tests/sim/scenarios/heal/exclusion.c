@@ -162,7 +162,13 @@ scene_not_taken_back(uint64_t seed)
 	if (seed % 4 == 0) {
 		loss_accept(s);
 	} else if (seed % 4 == 1) {
-		SC_RC(daos_cont_create_with_label(s->sc.clients[0].poh, "new", NULL, NULL, NULL));
+		const daos_handle_t poh = s->sc.clients[0].poh;
+
+		SC_CHECK(daos_cont_create_with_label(poh, "new", NULL, NULL, NULL) == -DER_BUSY);
+		SC_CHECK(!has_lost(s));
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_ACCEPT_LOSS, 0, false, CALL_SEC * SC_SEC));
+		sc_use(&s->sc, 0);
+		SC_RC(daos_cont_create_with_label(poh, "new", NULL, NULL, NULL));
 	} else if (seed % 4 == 2) {
 		SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << s->order[2], false,
 				 CALL_SEC * SC_SEC));

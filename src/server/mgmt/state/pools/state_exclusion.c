@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "proto/feature.h"
 #include "proto/undelete.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_cost.h"
@@ -103,7 +104,7 @@ state_exclusions_update(const struct state *st, struct st_pool *pool)
 {
 	const struct loss_question q = {.set = &state_pending_exclusions};
 	uint32_t costs[PROTECTION_NR] = {0};
-	bool any = st_pool_any(pool, is_pending, NULL);
+	bool any = state_exclusions_pend(pool);
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		exclusion_update(t);
@@ -119,31 +120,45 @@ state_exclusions_update(const struct state *st, struct st_pool *pool)
 bool
 state_exclusions_affect(const struct state *st, const struct st_cont *cont)
 {
-	return st_pool_any(cont->pool, is_pending, NULL) &&
+	return state_exclusions_pend(cont->pool) &&
 	       state_loss_affects_cont(st, cont, &state_pending_exclusions);
 }
 
 bool
-state_exclusions_affect_protected(const struct state *st, const struct st_pool *pool,
-				  const char *user)
+state_exclusions_pend(const struct st_pool *pool)
+{
+	return st_pool_any(pool, is_pending, NULL);
+}
+
+static bool
+may_give_up(const struct state *st, const struct st_cont *cont, const char *user,
+	    enum exclusion_step step)
+{
+	const bool owns = access_is_owner(&cont->props, user);
+
+	if ((st->features & FEAT_LEVEL_11) != 0)
+		return owns && step == STEP_ACCEPT;
+	return owns || (prop_num(&cont->pool->props, PROP_PO_PROTECT, 0) == 0 &&
+			prop_num(&cont->props, PROP_CO_PROTECT, 0) == 0);
+}
+
+bool
+state_exclusions_refuse(const struct state *st, const struct st_pool *pool, const char *user,
+			enum exclusion_step step)
 {
 	const struct loss_question q = {.set = &state_pending_exclusions};
 	uint32_t costs[PROTECTION_NR] = {0};
 
 	state_loss_cost(st, pool, &q, costs, NULL);
-	uvec_for_each (cont, const struct st_cont, &pool->conts) {
-		if (costs[state_protection_idx(cont)] != 0 &&
-		    !access_is_owner(&cont->props, user) &&
-		    (prop_num(&pool->props, PROP_PO_PROTECT, 0) != 0 ||
-		     prop_num(&cont->props, PROP_CO_PROTECT, 0) != 0))
+	uvec_for_each (cont, const struct st_cont, &pool->conts)
+		if (costs[state_protection_idx(cont)] != 0 && !may_give_up(st, cont, user, step))
 			return true;
-	}
 	return false;
 }
 
 void
 state_exclusions_complete(struct state *st, struct st_pool *pool)
 {
-	if (st_pool_any(pool, is_pending, NULL))
+	if (state_exclusions_pend(pool))
 		state_targets_abandon(st, pool, &state_pending_exclusions, true);
 }

@@ -20,10 +20,14 @@ bool state_exclusion_defer(struct state *st, struct st_pool *pool, const struct 
 void state_exclusions_update(const struct state *st, struct st_pool *pool);
 /* Tell whether the pending exclusions would take data from the container. */
 bool state_exclusions_affect(const struct state *st, const struct st_cont *cont);
-/* Tell whether the pending exclusions would take data from another user's container that has the
- * property `protect`, or whose pool has it. */
-bool state_exclusions_affect_protected(const struct state *st, const struct st_pool *pool,
-				       const char *user);
+/* Tell whether the pool has a pending exclusion. */
+bool state_exclusions_pend(const struct st_pool *pool);
+/* What a user does that would make the pending exclusions final. */
+enum exclusion_step { STEP_CREATE, STEP_ACCEPT };
+/* Tell whether the step must be refused, because it would give up data that is not the user's to
+ * give. A creation gives up none. Below level 11, only others' data under `protect` counts. */
+bool state_exclusions_refuse(const struct state *st, const struct st_pool *pool, const char *user,
+			     enum exclusion_step step);
 /* Give up the data of the pending exclusions, if there are any. */
 void state_exclusions_complete(struct state *st, struct st_pool *pool);
 
