@@ -54,6 +54,8 @@ enum move_phase {
 	MOVE_SWITCH = 3, /* the same, while the groups that move take no requests */
 	MOVE_WAIT = 4,   /* nothing: a target is missing, or the rebuild was stopped */
 };
+/* In dae_reserv of an entry that an administrator has put into a container's ACL. Stored. */
+enum { ACE_BY_ADMIN = 1 };
 enum targets_op { /* of a PoolTargetsReq. Stored. */
 		  TARGETS_EXCLUDE = 1,
 		  TARGETS_DRAIN = 2,
@@ -62,7 +64,7 @@ enum targets_op { /* of a PoolTargetsReq. Stored. */
 		  TARGETS_REPLACE = 5, /* shards that cannot be opened may be formatted */
 		  TARGETS_REBUILD_START = 6,
 		  TARGETS_REBUILD_STOP = 7,
-		  TARGETS_RELEASE = 8, /* drained ranks give their space back */
+		  TARGETS_RELEASE = 8,     /* drained ranks give their space back */
 		  TARGETS_ACCEPT_LOSS = 9, /* level 11: pending exclusions become final */
 };
 /* What an engine is to do with storage that is older than what its rank has had. */

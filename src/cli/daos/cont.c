@@ -348,10 +348,11 @@ fail_unencrypted(struct cli *cli)
 static int
 fail_excluded(struct cli *cli)
 {
-	return cli_fail(cli, -DER_BUSY,
-			"failed to create container: its rd_fac does not cover the pool's excluded "
-			"ranks, whose data can still come back; give it a higher rd_fac, or ask the "
-			"administrator to reintegrate them or to run 'dmg pool accept-loss'");
+	return cli_fail(
+	    cli, -DER_BUSY,
+	    "failed to create container: its rd_fac does not cover the pool's excluded "
+	    "ranks, whose data can still come back; give it a higher rd_fac, or ask the "
+	    "administrator to reintegrate them or to run 'dmg pool accept-loss'");
 }
 
 static int
@@ -410,6 +411,18 @@ explain_label_taken(struct cli *cli, const struct target *t, daos_prop_t *prop)
 
 /* With --path: a directory (or file) whose attribute names the container. */
 static int
+fail_link(struct cli *cli, int en, const char *what, const char *path)
+{
+	if (en == EREMOTE)
+		return cli_fail(cli, -DER_NOTSUPPORTED,
+				"%s: the mount would not follow a link at %s; mount the container "
+				"yourself, or see --multi-user and --disable-links in dfuse(1)",
+				what, path);
+	cli_fail_errno(cli, en, "%s: path %s", what, path);
+	return explain_path(cli, en, path);
+}
+
+static int
 create_path(struct cli *cli, struct target *t)
 {
 	const char *path = cli_value(cli, "path");
@@ -421,8 +434,7 @@ create_path(struct cli *cli, struct target *t)
 	if (rc == 0)
 		return 0;
 	dc_cont_discard(t->poh, t->cont, true);
-	cli_fail_errno(cli, rc, "failed to create container: path %s", path);
-	return explain_path(cli, rc, path);
+	return fail_link(cli, rc, "failed to create container", path);
 }
 
 static int
@@ -530,10 +542,8 @@ run_link(struct cli *cli)
 		rc = target_name(cli, cli_arg(cli, 1), t.cont, sizeof(t.cont));
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
-	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0) {
-		cli_fail_errno(cli, rc, "failed to link container %s at %s", t.cont, path);
-		rc = explain_path(cli, rc, path);
-	}
+	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0)
+		rc = fail_link(cli, rc, "failed to link the container", path);
 	target_close(&t);
 	return rc;
 }

@@ -70,10 +70,11 @@ int dmg_ranks_stop(struct cli *cli, json_t *req, json_t **ret);
 int dmg_acl_file(struct cli *cli, const char *path, json_t **ret_entries);
 int run_pool_get_prop(struct cli *cli);
 int run_pool_set_prop(struct cli *cli);
-int run_pool_get_acl(struct cli *cli);
+extern const struct cli_opt dmg_get_acl_opts[], dmg_update_acl_opts[], dmg_delete_acl_opts[];
+int run_get_acl(struct cli *cli);
 int run_pool_overwrite_acl(struct cli *cli);
-int run_pool_update_acl(struct cli *cli);
-int run_pool_delete_acl(struct cli *cli);
+int run_update_acl(struct cli *cli);
+int run_delete_acl(struct cli *cli);
 
 /* --- quota.c --- */
 extern const struct cli_opt dmg_set_quota_opts[];

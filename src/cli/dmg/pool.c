@@ -752,7 +752,7 @@ static const struct cli_opt query_opts[] = {
      .no_effect = "policies are not compared"},
     {0},
 };
-static const struct cli_opt get_acl_opts[] = {
+const struct cli_opt dmg_get_acl_opts[] = {
     {"outfile", 'O', "FILE", "write the list to a file", false},
     {"force", 'f', NULL, "although the file exists", false},
     {"verbose", 'v', NULL, "explain each entry", false},
@@ -762,12 +762,12 @@ static const struct cli_opt overwrite_acl_opts[] = {
     {"acl-file", 'a', "FILE", "the new list", false},
     {0},
 };
-static const struct cli_opt update_acl_opts[] = {
+const struct cli_opt dmg_update_acl_opts[] = {
     {"acl-file", 'a', "FILE", "entries to add or replace", false},
-    {"entry", 'e', "ENTRY", "one entry to add or replace, as in A::name@:rc", false},
+    {"entry", 'e', "ENTRY", "one entry to add or replace, as in A::name@:rw", false},
     {0},
 };
-static const struct cli_opt delete_acl_opts[] = {
+const struct cli_opt dmg_delete_acl_opts[] = {
     {"principal", 'p', "PRINCIPAL", "whose entry: u:name@, g:name@, OWNER@, GROUP@, EVERYONE@",
      false},
     {0},
@@ -798,11 +798,12 @@ static const struct cli_opt query_targets_opts[] = {
 };
 #define POOL_ARG "<pool label or UUID>"
 const struct cli_cmd dmg_pool_cmds[] = {
-    {"accept-loss", NULL, "give up the data on ranks that were excluded by force; there is no way back",
-     POOL_ARG, NULL, NULL, run_pool_accept_loss, 1, 1},
+    {"accept-loss", NULL,
+     "give up the data on ranks that were excluded by force; there is no way back", POOL_ARG, NULL,
+     NULL, run_pool_accept_loss, 1, 1},
     {"create", NULL, "create a pool", "<pool label>", create_opts, NULL, run_create, 1, 2},
-    {"delete-acl", NULL, "remove an entry of the access control list", POOL_ARG, delete_acl_opts,
-     NULL, run_pool_delete_acl, 1, 1},
+    {"delete-acl", NULL, "remove an entry of the access control list", POOL_ARG,
+     dmg_delete_acl_opts, NULL, run_delete_acl, 1, 1},
     {"destroy", NULL, "destroy a pool and everything in it", "<pool label or UUID>", destroy_opts,
      NULL, run_destroy, 1, 1},
     {"drain", NULL, "move all data off ranks that are running", POOL_ARG, drain_opts, NULL,
@@ -813,7 +814,7 @@ const struct cli_cmd dmg_pool_cmds[] = {
      NULL, run_pool_targets, 1, 1},
     {"extend", NULL, "add ranks, and move a share of the data to them", POOL_ARG, extend_opts, NULL,
      run_pool_targets, 1, 1},
-    {"get-acl", NULL, "the access control list", POOL_ARG, get_acl_opts, NULL, run_pool_get_acl, 1,
+    {"get-acl", NULL, "the access control list", POOL_ARG, dmg_get_acl_opts, NULL, run_get_acl, 1,
      1},
     {"get-prop", NULL, "properties", POOL_ARG " [name[,name...]]", NULL, NULL, run_pool_get_prop, 1,
      2},
@@ -839,7 +840,7 @@ const struct cli_cmd dmg_pool_cmds[] = {
     {"set-quota", NULL, "limit what the containers of a user or group hold", POOL_ARG,
      dmg_set_quota_opts, NULL, run_pool_set_quota, 1, 1},
     {"update-acl", NULL, "add or replace entries of the access control list", POOL_ARG,
-     update_acl_opts, NULL, run_pool_update_acl, 1, 1},
+     dmg_update_acl_opts, NULL, run_update_acl, 1, 1},
     {"upgrade", NULL, "enable the features of the installed release; there is no way back",
      POOL_ARG, NULL, NULL, run_pool_upgrade, 1, 1},
     {0},

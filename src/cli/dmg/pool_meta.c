@@ -1,5 +1,6 @@
-/* dmg pool: properties and access control lists; dmg container: the owner. */
+/* dmg pool and dmg container: properties, access control lists and owners. */
 #include <stdlib.h>
+#include <string.h>
 
 #include <daos_errno.h>
 
@@ -68,14 +69,43 @@ dmg_acl_file(struct cli *cli, const char *path, json_t **ret_entries)
 	return 0;
 }
 
+/* The commands for containers have a second argument. */
+static bool
+is_of_cont(const struct cli *cli)
+{
+	return cli_arg(cli, 1) != NULL;
+}
+
+/* req: taken. */
+static int
+acl_call(struct cli *cli, const char *how, json_t *req, json_t **ret_rep)
+{
+	const bool reads = strcmp(how, "get") == 0;
+	char method[32], what[64];
+
+	if (is_of_cont(cli) && cli_arg(cli, 1)[0] == '\0') {
+		json_decref(req);
+		return cli_fail(cli, -DER_INVAL, "name the container by its label or UUID");
+	}
+	json_object_set_new(req, "pool", json_string(cli_arg(cli, 0)));
+	if (is_of_cont(cli))
+		json_object_set_new(req, "cont", cli_json_text(cli_arg(cli, 1)));
+	if (!reads)
+		json_object_set_new(req, "how", json_string(how));
+	snprintf(method, sizeof(method), "%s-%s-acl", is_of_cont(cli) ? "cont" : "pool",
+		 reads ? "get" : "change");
+	snprintf(what, sizeof(what), "%s-%s-ACL command failed",
+		 is_of_cont(cli) ? "Container" : "Pool", how);
+	return dmg_call(cli, method, req, reads ? DMG_QUERY_MS : DMG_CHANGE_MS, what, ret_rep);
+}
+
 int
-run_pool_get_acl(struct cli *cli)
+run_get_acl(struct cli *cli)
 {
 	json_auto_t *rep = NULL;
 	int rc;
 
-	rc = dmg_call(cli, "pool-get-acl", json_pack("{s:s}", "pool", cli_arg(cli, 0)),
-		      DMG_QUERY_MS, "Pool-get-ACL command failed", &rep);
+	rc = acl_call(cli, "get", json_object(), &rep);
 	if (rc == 0)
 		rc = acl_show(cli, json_object_get(rep, "ACL"), cli_flag(cli, "verbose"),
 			      cli_value(cli, "outfile"), cli_flag(cli, "force"));
@@ -89,16 +119,12 @@ static int
 change(struct cli *cli, const char *command, json_t *req)
 {
 	json_t *rep = NULL;
-	char what[64];
-	int rc;
+	int rc = acl_call(cli, command, req, &rep);
 
-	json_object_set_new(req, "pool", json_string(cli_arg(cli, 0)));
-	json_object_set_new(req, "how", json_string(command));
-	snprintf(what, sizeof(what), "Pool-%s-ACL command failed", command);
-	rc = dmg_call(cli, "pool-change-acl", req, DMG_CHANGE_MS, what, &rep);
 	if (rc != 0)
 		return rc;
-	fprintf(cli_out(cli), "Pool-%s-ACL command succeeded, ID: %s\n", command, cli_arg(cli, 0));
+	fprintf(cli_out(cli), "%s-%s-ACL command succeeded, ID: %s\n",
+		is_of_cont(cli) ? "Container" : "Pool", command, cli_arg(cli, is_of_cont(cli)));
 	rc = acl_show(cli, json_object_get(rep, "ACL"), false, NULL, false);
 	cli_respond(cli, rep);
 	return rc;
@@ -118,7 +144,7 @@ run_pool_overwrite_acl(struct cli *cli)
 }
 
 int
-run_pool_update_acl(struct cli *cli)
+run_update_acl(struct cli *cli)
 {
 	struct daos_acl *acl = NULL;
 	json_t *shown;
@@ -126,7 +152,7 @@ run_pool_update_acl(struct cli *cli)
 
 	if ((cli_value(cli, "acl-file") == NULL) == (cli_value(cli, "entry") == NULL))
 		return cli_fail(cli, 0, "either ACL file or entry parameter is required");
-	rc = acl_changes_read(cli, ACL_OF_POOL, &acl);
+	rc = acl_changes_read(cli, is_of_cont(cli) ? ACL_OF_CONT : ACL_OF_POOL, &acl);
 	if (rc != 0)
 		return rc;
 	shown = acl_json(acl, NULL, NULL);
@@ -136,7 +162,7 @@ run_pool_update_acl(struct cli *cli)
 }
 
 int
-run_pool_delete_acl(struct cli *cli)
+run_delete_acl(struct cli *cli)
 {
 	const char *principal = cli_value(cli, "principal");
 	enum daos_acl_principal_type type;
@@ -185,6 +211,10 @@ static const struct cli_opt owner_opts[] = {
 };
 #define CONT_ARGS "<pool label or UUID> <container label or UUID>"
 const struct cli_cmd dmg_cont_cmds[] = {
+    {"delete-acl", NULL, "remove an entry of the access control list, and close its handles",
+     CONT_ARGS, dmg_delete_acl_opts, NULL, run_delete_acl, 2, 2},
+    {"get-acl", NULL, "the access control list", CONT_ARGS, dmg_get_acl_opts, NULL, run_get_acl, 2,
+     2},
     {"list-destroyed", NULL, "destroyed containers that a pool still keeps", "<pool label or UUID>",
      NULL, NULL, run_cont_list_destroyed, 1, 1},
     {"list-protected", NULL, "containers that have the property protect", "<pool label or UUID>",
@@ -197,5 +227,7 @@ const struct cli_cmd dmg_cont_cmds[] = {
      dmg_undelete_opts, NULL, run_cont_change, 2, 2},
     {"unprotect", NULL, "turn the property protect of a container off", CONT_ARGS, NULL, NULL,
      run_cont_change, 2, 2},
+    {"update-acl", NULL, "add or replace entries of the access control list", CONT_ARGS,
+     dmg_update_acl_opts, NULL, run_update_acl, 2, 2},
     {0},
 };

@@ -314,9 +314,9 @@ int
 run_pool_accept_loss(struct cli *cli)
 {
 	const char *pool = cli_arg(cli, 0);
-	int rc = dmg_call(cli, "pool-targets",
-			  json_pack("{s:s,s:s}", "pool", pool, "op", "accept-loss"), DMG_CHANGE_MS,
-			  NULL, NULL);
+	int rc =
+	    dmg_call(cli, "pool-targets", json_pack("{s:s,s:s}", "pool", pool, "op", "accept-loss"),
+		     DMG_CHANGE_MS, NULL, NULL);
 
 	if (rc == 0)
 		fprintf(cli_out(cli),

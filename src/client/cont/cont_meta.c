@@ -18,6 +18,7 @@
 #include "client/lib/cont_private.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
+#include "proto/new_owner.h"
 #include "proto/opcodes.h"
 
 /* --- query --- */
@@ -29,7 +30,8 @@ props_withheld(const struct cont *cont, const daos_prop_t *prop, const Mgmt__Con
 	if ((cont->rights & DAOS_ACL_PERM_GET_PROP) != 0)
 		return false;
 	for (uint32_t i = 0; i < prop->dpp_nr; i++) {
-		bool sent = false;
+		bool sent =
+		    prop->dpp_entries[i].dpe_type == PROP_CO_NEW_OWNER; /* it may be unset */
 
 		for (size_t k = 0; k < rep->n_props; k++)
 			sent |= rep->props[k]->type == prop->dpp_entries[i].dpe_type;
@@ -103,6 +105,37 @@ daos_cont_query(daos_handle_t coh, daos_cont_info_t *info, daos_prop_t *cont_pro
 	struct query_args args = {.coh = coh, .info = info, .prop = cont_prop};
 
 	return op_run(ev, cont_query_op, &args, sizeof(args));
+}
+
+struct admission_args {
+	daos_handle_t coh;
+	char **ret_owner;
+};
+
+static int co_fn
+cont_admitted_by_op(struct op *op, void *arg)
+{
+	struct admission_args *args = arg;
+	CONT_PIN(cont, op->ctx->client, args->coh);
+	Mgmt__ContQueryRep *rep = NULL;
+	int rc = cont != NULL ? cont_query_send(op, cont, &rep) : -DER_NO_HDL;
+
+	if (rc != 0)
+		return rc;
+	if (rep->admitted_by[0] == '\0')
+		rc = -DER_NO_PERM;
+	else if ((*args->ret_owner = mem_strdup(rep->admitted_by)) == NULL)
+		rc = -DER_NOMEM;
+	mgmt__cont_query_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+int
+dc_cont_admitted_by(daos_handle_t coh, char **ret_owner)
+{
+	struct admission_args args = {.coh = coh, .ret_owner = ret_owner};
+
+	return op_run(NULL, cont_admitted_by_op, &args, sizeof(args));
 }
 
 /* --- properties --- */

@@ -269,7 +269,7 @@ path_make(const char *path, daos_cont_layout_t type, const char *pool, const cha
 	len = snprintf(text, sizeof(text), DUNS_XATTR_FMT, layout_name(type), pool, cont);
 	/* Other users need read permission to get the attribute; the container has its own ACL. */
 	if (type == DAOS_PROP_CO_LAYOUT_POSIX) {
-		if (mkdir(path, 0775) != 0)
+		if (mkdir(path, 0755) != 0)
 			return errno;
 	} else {
 		fd = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0664);
@@ -282,6 +282,30 @@ path_make(const char *path, daos_cont_layout_t type, const char *pool, const cha
 	rc = errno;
 	path_remove(path, type);
 	return rc;
+}
+
+/* Tell whether a dfuse shows the link's own directory instead of the container. */
+static bool
+link_is_ignored(const char *path, const char *cont)
+{
+	struct dfuse_place place = {0};
+
+	/* This fails, but first makes the kernel look the name up again. */
+	(void)mkdir(path, 0755);
+	return getxattr(path, PLACE_XATTR, &place, sizeof(place) - 1) > 0 &&
+	       (place.path[0] != '\0' || strstr(place.container, cont) == NULL);
+}
+
+/* EREMOTE: the mount would not follow the link. */
+static int
+link_make(const char *path, daos_cont_layout_t type, const char *pool, const char *cont)
+{
+	int rc = path_make(path, type, pool, cont);
+
+	if (rc != 0 || type != DAOS_PROP_CO_LAYOUT_POSIX || !link_is_ignored(path, cont))
+		return rc;
+	path_remove(path, type);
+	return EREMOTE;
 }
 
 static int
@@ -360,7 +384,7 @@ duns_create_path(daos_handle_t poh, const char *path, struct duns_attr_t *attrp)
 	if (rc != 0)
 		return rc;
 	uuid_unparse_lower(uuid, cont);
-	rc = path_make(path, attrp->da_type, pool, cont);
+	rc = link_make(path, attrp->da_type, pool, cont);
 	if (rc != 0) {
 		dc_cont_discard(poh, cont, true);
 		return rc;
@@ -401,7 +425,7 @@ duns_link_cont(daos_handle_t poh, const char *cont, const char *path)
 	if (rc != 0)
 		return rc;
 	uuid_unparse_lower(info.ci_uuid, text);
-	return path_make(path, type, pool, text);
+	return link_make(path, type, pool, text);
 }
 
 /* EINVAL unless name is the label or the UUID of the pool that poh is connected to. */

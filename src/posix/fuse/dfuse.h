@@ -142,6 +142,7 @@ struct volume {
 	struct dfs_hints *hints; /* NULL: only known nodes are found by id */
 	_Atomic bool storing_hints;
 	struct saved_volume *saved; /* may be NULL */
+	_Atomic uid_t admitted_by;  /* its owner, whose links to it are followed; 0: none */
 	bool inherited;             /* it has the handles of a predecessor */
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN],
 	    cont[DAOS_PROP_MAX_LABEL_BUF_LEN]; /* as asked for */

@@ -512,14 +512,32 @@ volume_lookup(struct volume *frame, const char *name, struct node **ret_node)
 	return rc == EINVAL ? ENOTSUP : rc;
 }
 
-/* On a mount for several users, anybody could otherwise borrow the rights of dfuse's own user. */
-static bool
-link_trusted(const struct volume *vol, const struct dfs_entry *e)
+/* Follow a user's link to her own container, if she has admitted dfuse's user. The answer holds
+ * while the container is open, because removing the entry closes the handle. */
+static int
+root_if_admitted(struct dfuse *d, const char *pool, const char *cont, uid_t uid,
+		 struct node **ret_node)
 {
-	return !vol->d->conf.multi_user ||
-	       ((e->uid == vol->d->uid || e->uid == 0) && (e->mode & (S_IWGRP | S_IWOTH)) == 0);
+	struct volume *open;
+	bool known;
+	int rc;
+
+	dfuse_lock(d);
+	open = find_locked(d, pool, cont);
+	dfuse_unlock(d);
+	known = open != NULL && open->admitted_by == uid;
+	if (open != NULL)
+		volume_put(open);
+	if (!known && !dfs_cont_link_is_admitted(d->conf.sys, pool, cont, uid))
+		return EACCES;
+	rc = root_of(d, pool, cont, ret_node);
+	if (rc == 0 && !known)
+		(*ret_node)->vol->admitted_by = uid;
+	return rc;
 }
 
+/* On a mount for several users, not every link counts, because anybody could otherwise borrow the
+ * rights of dfuse's own user. */
 int
 volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node)
 {
@@ -531,7 +549,7 @@ volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node)
 		return ENODATA;
 	dfs_obj_known(dir, &known);
 	if ((known.e.flags & E_XATTRS) == 0 || vol->dfs->epoch != 0 ||
-	    !link_trusted(vol, &known.e) ||
+	    (vol->d->conf.multi_user && (known.e.mode & (S_IWGRP | S_IWOTH)) != 0) ||
 	    dfs_getxattr(vol->dfs, dir, DUNS_XATTR_NAME, text, &len) != 0)
 		return ENODATA;
 	text[len] = '\0';
@@ -539,6 +557,9 @@ volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node)
 	    sscanf(text, "DAOS.POSIX://%36[-0-9a-fA-F]/%36[-0-9a-fA-F]", pool, cont) != 2)
 		return ENODATA;
 	/* The directory itself stays reachable, so that a link to nothing can be removed. */
+	if (vol->d->conf.multi_user && known.e.uid != vol->d->uid && known.e.uid != 0)
+		return root_if_admitted(vol->d, pool, cont, known.e.uid, ret_node) == 0 ? 0
+											: ENODATA;
 	return root_of(vol->d, pool, cont, ret_node) == 0 ? 0 : ENODATA;
 }
 

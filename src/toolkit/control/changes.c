@@ -6,6 +6,7 @@
 #include "toolkit/cmdline/json_fields.h"
 
 static const struct change_method methods[] = {
+    {"cont-change-acl", NULL, "entries principal"},
     {"cont-purge", "container purge", ""},
     {"cont-set-owner", "container set-owner", "user group"},
     {"cont-undelete", "container undelete", "label"},
@@ -77,6 +78,8 @@ change_operation(const struct change_method *method, const json_t *req, char *te
 {
 	if (method->operation != NULL)
 		snprintf(text, size, "%s", method->operation);
+	else if (strcmp(method->name, "cont-change-acl") == 0)
+		snprintf(text, size, "container %s-acl", json_str(req, "how"));
 	else if (strcmp(method->name, "pool-change-acl") == 0)
 		snprintf(text, size, "pool %s-acl", json_str(req, "how"));
 	else if (strcmp(method->name, "pool-targets") == 0)

@@ -70,8 +70,8 @@ row_json(const Quota__Usage *u)
 }
 
 /* Overwritten replicas make the second figure too high, so the usage bounds both. */
-static void
-overhead_add(json_t *row, const Quota__Overhead *o)
+void
+usage_overhead_add(json_t *row, const Quota__Overhead *o)
 {
 	const uint64_t used = json_u64(row, "bytes");
 	const uint64_t held = o->snapshot_bytes < used ? o->snapshot_bytes : used;
@@ -93,7 +93,7 @@ usage_report_add(json_t *report, const Quota__UsageRep *rep)
 			json_array_append_new(json_object_get(report, "usage"),
 					      row_json(rep->rows[i]));
 	if (rep->overhead != NULL)
-		overhead_add(usage_row_find(report, QUOTA_CONTAINER, NULL), rep->overhead);
+		usage_overhead_add(usage_row_find(report, QUOTA_CONTAINER, NULL), rep->overhead);
 	json_object_set_new(report, "missing_ranks",
 			    cli_json_ranks(rep->missing_ranks, (uint32_t)rep->n_missing_ranks));
 	return report;
@@ -154,34 +154,57 @@ name_text(const json_t *row, char *text, size_t len)
 		 json_is_true(json_object_get(row, "destroyed")) ? " (destroyed)" : "");
 }
 
+static bool
+is_estimate_partial(const json_t *row)
+{
+	return strcmp(json_str(row, "estimate"), "partial") == 0;
+}
+
 void
 usage_table_print(FILE *out, const json_t *report)
 {
-	static const char *const titles[] = {"Type",  "Name",       "Used", "Quota",
-					     "Files", "File Quota", "Use%"};
-	struct cli_table *table = cli_table_create(titles, countof(titles));
+	enum { USER_COLUMN_NR = 7, ADMIN_COLUMN_NR = 10 };
+	static const char *const titles[ADMIN_COLUMN_NR] = {
+	    "Type",       "Name", "Used",  "Quota",     "Files",
+	    "File Quota", "Use%", "Owner", "Snapshots", "Only in Snapshots"};
+	const bool with_owners =
+	    json_object_get(usage_row_find(report, QUOTA_CONTAINER, NULL), "owner") != NULL;
+	struct cli_table *table =
+	    cli_table_create(titles, with_owners ? ADMIN_COLUMN_NR : USER_COLUMN_NR);
+	bool incomplete = false;
 
 	json_array_each (row, json_object_get(report, "usage")) {
 		double bytes = percent_of(row, QUOTA_BYTES), files = percent_of(row, QUOTA_FILES);
-		char name[2 * QUOTA_NAME_MAX], cells[5][USAGE_TEXT_LEN] = {[4] = "-"};
+		const bool has_owner = json_object_get(row, "owner") != NULL;
+		char name[2 * QUOTA_NAME_MAX], cells[7][USAGE_TEXT_LEN] = {[4] = "-"};
 
 		name_text(row, name, sizeof(name));
 		if (bytes >= 0 || files >= 0)
 			snprintf(cells[4], USAGE_TEXT_LEN, "%.0f%%", bytes > files ? bytes : files);
-		cli_table_row(table, (const char *[]){
-					 json_str(row, "type"), name,
-					 usage_value_text(row, "bytes", cells[0]),
-					 usage_value_text(row, "quota_bytes", cells[1]),
-					 usage_value_text(row, "files", cells[2]),
-					 usage_value_text(row, "quota_files", cells[3]), cells[4]});
+		usage_value_text(row, "snapshot_bytes", cells[6]);
+		if (has_owner && (cells[6][0] == '-' || is_estimate_partial(row))) {
+			strcpy(cells[6][0] == '-' ? cells[6] : strchr(cells[6], '\0'), "?");
+			incomplete = true;
+		}
+		cli_table_row(
+		    table,
+		    (const char *[ADMIN_COLUMN_NR]){
+			json_str(row, "type"), name, usage_value_text(row, "bytes", cells[0]),
+			usage_value_text(row, "quota_bytes", cells[1]),
+			usage_value_text(row, "files", cells[2]),
+			usage_value_text(row, "quota_files", cells[3]), cells[4],
+			has_owner ? json_str(row, "owner") : "-",
+			has_owner ? usage_value_text(row, "snapshots", cells[5]) : "-", cells[6]});
 	}
 	cli_table_end(table, out, NULL);
+	if (incomplete)
+		fprintf(out, "An estimate with \"?\" is incomplete; ask again for a better one.\n");
 }
 
 void
 usage_overhead_print(FILE *out, const json_t *row)
 {
-	const bool partial = strcmp(json_str(row, "estimate"), "partial") == 0;
+	const bool partial = is_estimate_partial(row);
 	char held[USAGE_TEXT_LEN], waits[USAGE_TEXT_LEN];
 
 	if (json_object_get(row, "snapshot_bytes") == NULL)

@@ -5,10 +5,12 @@
 #include "toolkit/cmdline/cli.h"
 #include "proto/quota_defs.h"
 
-/* Build a report. A *report* is {"usage": [row, ...], "missing_ranks": [...]}; row_json() in show.c
- * defines a row's members. This adds one page of rows to the report, or to a new report if report
- * is NULL, and returns the report. */
+/* Build a report. A *report* is {"usage": [row, ...], "missing_ranks": [...]}; row_json() in
+ * quota.c defines a row's members. This adds one page of rows to the report, or to a new report if
+ * report is NULL, and returns the report. */
 json_t *usage_report_add(json_t *report, const Quota__UsageRep *rep);
+/* Add the engines' estimates to a container's row. */
+void usage_overhead_add(json_t *row, const Quota__Overhead *overhead);
 /* Return the first row of that kind, or NULL. name NULL: any. */
 json_t *usage_row_find(const json_t *report, enum quota_kind kind, const char *name);
 

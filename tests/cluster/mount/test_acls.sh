@@ -3,6 +3,63 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests acls
+full_tests administrator_helps new_owner_works
+
+administrator_helps() { # while the owner's mount stays
+	need_users
+	allow_users tank
+	local m=$home1/m
+	as_user daos container create --type=POSIX tank thesis
+	as_user mkdir "$m"
+	as_user dfuse -m "$m" --pool tank --cont thesis
+	as_user dd if=/dev/urandom of="$m/notes" bs=1M count=8 conv=fsync
+	as_user daos container create-snap tank thesis -s monday
+	as_user rm "$m/notes"
+	held() { dmg pool list-quotas tank | grep -E "thesis .* $user1@ +1 +[0-9.]+ MiB"; }
+	eventually held
+	dmg -j pool list-quotas tank | jq -e '.response.usage[] | select(.name == "home") | .snapshot_bytes == 0'
+
+	fails_with DER_NO_PERM daos filesystem du daos://tank/thesis
+	fails_with 'rights of the owner' dmg container update-acl tank thesis -e A::OWNER@:r
+	fails_with 'rights of the owner' dmg container delete-acl tank thesis -p OWNER@
+	fails_with 'container "nosuch"' dmg container update-acl tank nosuch -e A::root@:r
+	fails_with 'name the container' dmg container update-acl tank '' -e A::root@:r
+	fails_with 'has no entry' dmg container delete-acl tank thesis -p u:root@
+	dmg container update-acl tank thesis -e A::root@:rwt
+	as_user daos container get-acl tank thesis | grep -x A::root@:rwt
+	daos filesystem du daos://tank/thesis
+	daos filesystem restore --snap monday daos://tank/thesis/notes
+	[ "$(as_user stat -c '%U %s' "$m/notes")" = "$user1 8388608" ]
+	start-dfuse.sh -m "$work/his" --pool tank --cont thesis
+	dmg container delete-acl tank thesis -p u:root@
+	not touch "$work/his/late"
+	as_user touch "$m/still"
+	dmg container get-acl tank thesis | not grep root@:
+	dmg system history --container thesis | grep 'container update-acl.*A::root@:rwt'
+	dmg system history --container thesis | grep 'container delete-acl'
+	unmount "$work/his"
+	unmount "$m"
+}
+
+new_owner_works() {
+	need_users
+	allow_users tank
+	local m=$home1/left
+	as_user mkdir "$m" "$home1/given"
+	daos container create --type=POSIX tank left
+	daos filesystem chmod --path daos://tank/left/ --mode 0700
+	dmg container set-owner tank left --user "$user2@"
+	dmg container set-owner tank left --user "$user1@"
+	dmg container set-owner tank left --group daemon@
+	as_user daos filesystem copy --src "$home1/given" --dst daos://tank/left
+	as_user dfuse -m "$m" --pool tank --cont left
+	[ "$(as_user stat -c '%U %G' "$m")" = "$user1 daemon" ]
+	as_user chgrp "$(id -gn "$user1")" "$m"
+	unmount "$m"
+	as_user dfuse -m "$m" --pool tank --cont left
+	[ "$(as_user stat -c %G "$m")" = "$(id -gn "$user1")" ]
+	unmount "$m"
+}
 
 acls() { # access control lists and owners, and that they decide who gets in
 	local f=$work/acl err

@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../s3/lib.sh"
 
 default_tests links_in_commands links_in_copies links_hide_files links_to_nothing links_in_python_and_s3
-full_tests links_of_a_user links_refuse_new_names
+full_tests links_on_a_site_mount links_of_a_user links_refuse_new_names
 
 linked() { # linked NAME: $top/link leads to the container NAME, which has dir/file. It sets $top and its $url
 	top=$MNT/$1 url=daos://tank/home/$1
@@ -111,6 +111,42 @@ assert dfs.dfs_mkdir(mount, None, b"beside", 0o755, 0) == 0
 assert dfs.dfs_move(mount, None, b"beside", link, b"moved", None) == errno.EREMOTE
 assert dfs.dfs_release(link) == 0 and dfs.dfs_disconnect(mount) == 0 and dfs.dfs_fini() == 0
 P
+}
+
+links_on_a_site_mount() {
+	need_users
+	allow_users tank
+	local top=$work/site/her
+	daos container create --type=POSIX tank site
+	start-dfuse.sh -m "$work/site" --pool tank --cont site --multi-user
+	install -d -o "$user1" "$top"
+	fails_with 'would not follow' as_user daos container create --type=POSIX --path "$top/link" tank hers
+	daos container list tank | not grep -w hers
+	as_user daos container create --type=POSIX tank hers
+	dmg container update-acl tank hers -e A::root@:rwt
+	fails_with 'would not follow' as_user daos container link --path "$top/link" tank hers
+	fails_with 'would not follow' daos container link --path "$top/link" tank site
+	[ -z "$(ls -A "$top")" ]
+
+	as_user daos container create --type=POSIX --path "$home1/ignored" tank ignored
+	as_user mkdir "$top/old"
+	as_user touch "$top/old/hidden" "$top/beside"
+	as_user setfattr -n user.daos -v "$(getfattr --only-values -n user.daos "$home1/ignored" | tr -d '\0')" "$top/old"
+	for command in touch mkdir mkfifo 'ln -s x' "ln $top/beside" "mv $top/beside"; do
+		# shellcheck disable=SC2086
+		fails_with 'Object is remote' as_user $command "$top/old/new"
+	done
+	as_user mv "$top/old/hidden" "$top/found"
+
+	as_user daos container update-acl tank hers -e A::root@:rwt
+	as_user daos container link --path "$top/link" tank hers
+	as_user touch "$top/link/file"
+	as_user daos filesystem find daos://tank/hers | grep '/file$'
+	install -d -o "$user2" "$work/site/his"
+	as_user daos container update-acl tank hers -e "A::$user2@:rt"
+	fails_with 'would not follow' runuser -u "$user2" -- env PATH="$PATH" DAOS_AGENT_DRPC_DIR="$DAOS_AGENT_DRPC_DIR" \
+		daos container link --path "$work/site/his/link" tank hers
+	unmount "$work/site"
 }
 
 links_of_a_user() {

@@ -130,7 +130,7 @@ dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
 	struct daos_prop_co_roots roots = {0};
 	struct sb sb, fresh;
 	struct dc_losses losses;
-	int rc = cont_roots_get(coh, &roots);
+	int rc = cont_roots_get(coh, &roots, NULL);
 
 	if (rc == 0)
 		rc = daos_der2errno(dc_losses_query(coh, &losses));
@@ -154,7 +154,7 @@ dfs_fix_root(daos_handle_t coh)
 	struct daos_prop_co_roots roots = {0};
 	struct sb sb;
 	struct dc_losses losses;
-	int rc = cont_roots_get(coh, &roots);
+	int rc = cont_roots_get(coh, &roots, NULL);
 
 	if (rc == 0)
 		rc = daos_der2errno(dc_losses_query(coh, &losses));

@@ -13,6 +13,7 @@
 #include "client/dfs/core/superblock.h"
 #include "client/lib/placement.h"
 #include "client/object/class_fit.h"
+#include "proto/new_owner.h"
 
 enum { EC_CHUNK_MIN = 1024 * 1024 };
 
@@ -172,21 +173,24 @@ old_layout_tell(void)
 }
 
 int
-cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret)
+cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret, bool *ret_has_new_owner)
 {
-	daos_prop_t *prop = daos_prop_alloc(2);
+	daos_prop_t *prop = daos_prop_alloc(3);
 	int rc;
 
 	if (prop == NULL)
 		return ENOMEM;
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
 	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_ROOTS;
+	prop->dpp_entries[2].dpe_type = PROP_CO_NEW_OWNER;
 	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
 	if (rc == 0 && prop->dpp_entries[0].dpe_val != DAOS_PROP_CO_LAYOUT_POSIX)
 		rc = EINVAL;
 	*ret = (struct daos_prop_co_roots){0};
 	if (rc == 0 && prop->dpp_entries[1].dpe_val_ptr != NULL)
 		*ret = *(struct daos_prop_co_roots *)prop->dpp_entries[1].dpe_val_ptr;
+	if (ret_has_new_owner != NULL)
+		*ret_has_new_owner = prop->dpp_entries[2].dpe_val != 0;
 	daos_prop_free(prop);
 	return rc;
 }

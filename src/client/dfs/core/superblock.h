@@ -47,7 +47,7 @@ int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char 
 		  daos_oclass_id_t *ret);
 /* Get the ids of the superblock and the root, which may be nil. EINVAL: it is no POSIX container.
  */
-int cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret);
+int cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret, bool *ret_has_new_owner);
 /* Return the default chunk size of a class. With an erasure code it is whole stripes, and at least
  * 1 MiB. */
 uint64_t chunk_default(daos_oclass_id_t file_class, uint64_t cell);

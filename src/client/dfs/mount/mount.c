@@ -62,12 +62,12 @@ dfs_is_init(void)
  * who only just lost the race to create it: wait a little for the winner.
  */
 static int
-roots_wait(daos_handle_t coh, daos_obj_id_t *super, daos_obj_id_t *root)
+roots_wait(daos_handle_t coh, daos_obj_id_t *super, daos_obj_id_t *root, bool *has_new_owner)
 {
 	struct daos_prop_co_roots roots;
 
 	for (int turn = 0; turn < ROOTS_TURNS; turn++) {
-		int rc = cont_roots_get(coh, &roots);
+		int rc = cont_roots_get(coh, &roots, has_new_owner);
 
 		if (rc != 0)
 			return rc;
@@ -198,6 +198,7 @@ static int
 mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, enum mount_kind kind,
 	 dfs_t **ret_dfs)
 {
+	bool has_new_owner = false;
 	dfs_t *dfs;
 	int rc;
 
@@ -209,7 +210,7 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, en
 		rc = view_of(coh, epoch, &dfs->coh);
 	if (rc == 0) {
 		dfs->epoch = epoch;
-		rc = roots_wait(coh, &dfs->super_oid, &dfs->root_oid);
+		rc = roots_wait(coh, &dfs->super_oid, &dfs->root_oid, &has_new_owner);
 	}
 	dfs->ignores_protection = kind == MOUNT_FOR_REPAIR;
 	if (rc == 0)
@@ -218,6 +219,11 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, en
 		D_ERROR("the repair of the container was interrupted; repeat `daos filesystem "
 			"check`\n");
 		rc = EUCLEAN;
+	}
+	if (rc == 0 && has_new_owner && dfs->amode != O_RDONLY && kind != MOUNT_FOR_REPAIR) {
+		new_owner_settle(dfs);
+		rc = inode_read(dfs, dfs->root->inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0},
+				NULL);
 	}
 	if (rc == 0)
 		rc = mode_choose(dfs,

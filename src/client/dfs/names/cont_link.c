@@ -16,6 +16,7 @@
 
 #include "base/hash.h"
 #include "client/dfs/names/names.h"
+#include "client/lib/cont_private.h"
 
 static uint64_t
 version_tag(const struct dfs_entry *e)
@@ -104,14 +105,14 @@ cont_link_read(struct dfs_inode *dir, struct dfs_cont_link *ret_link)
 	return rc;
 }
 
-/* A mount that has come here shows the directory itself. */
+/* A mount that has come here does not follow the link, and shows the directory itself. */
 int
 cont_link_refusal(struct dfs_inode *dir, const char *name)
 {
 	struct dfs_cont_link link;
 	struct dfs_inode *inode;
 
-	if (dir->dfs->serves || dir->dfs->helps || cont_link_read(dir, &link) != 0)
+	if (cont_link_read(dir, &link) != 0)
 		return 0;
 	if (inode_lookup(dir->dfs, dir, name, NULL, &(struct dfs_entry){0}, &inode) != 0)
 		return EREMOTE;
@@ -123,6 +124,27 @@ int
 dfs_cont_link_read(dfs_obj_t *dir, struct dfs_cont_link *ret_link)
 {
 	return cont_link_read(dir->inode, ret_link);
+}
+
+bool
+dfs_cont_link_is_admitted(const char *sys, const char *pool, const char *cont, uid_t uid)
+{
+	daos_handle_t poh, coh;
+	char *owner = NULL;
+	uid_t owner_uid;
+	int rc = daos_pool_connect(pool, sys, DAOS_PC_RO, &poh, NULL, NULL);
+
+	if (rc != 0)
+		return false;
+	rc = daos_cont_open(poh, cont, DAOS_COO_RO | DAOS_COO_RO_MDSTATS, &coh, NULL, NULL);
+	if (rc == 0) {
+		rc = dc_cont_admitted_by(coh, &owner)
+			 ?: daos_acl_principal_to_uid(owner, &owner_uid);
+		daos_cont_close(coh, NULL);
+	}
+	daos_pool_disconnect(poh, NULL);
+	free(owner);
+	return rc == 0 && owner_uid == uid;
 }
 
 int

@@ -35,6 +35,9 @@ int cont_link_refusal(struct dfs_inode *dir, const char *name);
  * entries. The mount's first call for such a directory fills *ret_link.
  */
 int dfs_cont_link_read(dfs_obj_t *dir, struct dfs_cont_link *ret_link);
+/* Tell whether the container belongs to the user uid, who has admitted this process's user by
+ * name. */
+bool dfs_cont_link_is_admitted(const char *sys, const char *pool, const char *cont, uid_t uid);
 /* Find the first link on a path. flags: 0, or O_NOFOLLOW for a symbolic link at its end. ENODATA:
  * the path reaches none. Other errors are those of a lookup. */
 int dfs_cont_link_find(dfs_t *dfs, const char *path, int flags, struct dfs_link_path *ret_found);

@@ -11,6 +11,9 @@ struct dfs_new;
 /* Apply new attributes to ed, in an edit function. changed is as in struct measure, for a new
  * mtime. */
 int attrs_apply(struct edit *ed, const struct stat *st, int flags, uint64_t changed);
+/* Give the top directory to the owner whom an administrator has set (proto/new_owner.h). After a
+ * failure, the next mount tries again. */
+void new_owner_settle(dfs_t *dfs);
 
 /* --- obj.c --- */
 

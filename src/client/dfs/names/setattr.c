@@ -18,6 +18,7 @@
 #include "client/cont/adopt.h"
 #include "client/object/class_fit.h"
 #include "proto/feature.h"
+#include "proto/new_owner.h"
 
 enum {
 	ENTRY_ATTRS = DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME |
@@ -463,6 +464,48 @@ root_chown(daos_handle_t super_oh, const uid_t *uid, const gid_t *gid)
 	return rc;
 }
 
+static int
+root_give(dfs_t *dfs, uint64_t mark, const char *user, const char *group)
+{
+	const bool has_user = (mark & NEW_OWNER_USER) != 0,
+		   has_group = (mark & NEW_OWNER_GROUP) != 0;
+	daos_handle_t oh;
+	uid_t uid = 0;
+	gid_t gid = 0;
+	int rc;
+
+	if ((has_user && daos_acl_principal_to_uid(user, &uid) != 0) ||
+	    (has_group && daos_acl_principal_to_gid(group, &gid) != 0))
+		return ENOENT;
+	rc = daos_der2errno(daos_obj_open(dfs->coh, dfs->super_oid, DAOS_OO_RW, &oh, NULL));
+	if (rc != 0)
+		return rc;
+	rc = root_chown(oh, has_user ? &uid : NULL, has_group ? &gid : NULL);
+	daos_obj_close(oh, NULL);
+	return rc;
+}
+
+void
+new_owner_settle(dfs_t *dfs)
+{
+	daos_prop_t *prop = daos_prop_alloc(3);
+	struct daos_prop_entry *e;
+
+	if (prop == NULL)
+		return;
+	e = prop->dpp_entries;
+	e[0].dpe_type = PROP_CO_NEW_OWNER;
+	e[1].dpe_type = DAOS_PROP_CO_OWNER;
+	e[2].dpe_type = DAOS_PROP_CO_OWNER_GROUP;
+	/* In a user namespace, the names may mean other ids than they do on the node. */
+	if (idmap_init() == 0 && idmap_is_identity() &&
+	    daos_cont_query(dfs->coh, NULL, prop, NULL) == 0 && e[0].dpe_val != 0 &&
+	    root_give(dfs, e[0].dpe_val, e[1].dpe_str, e[2].dpe_str) == 0)
+		(void)daos_cont_set_prop(dfs->coh, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = e},
+					 NULL);
+	daos_prop_free(prop);
+}
+
 int
 dfs_cont_set_owner(daos_handle_t coh, d_string_t user, uid_t uid, d_string_t group, gid_t gid)
 {
@@ -476,7 +519,7 @@ dfs_cont_set_owner(daos_handle_t coh, d_string_t user, uid_t uid, d_string_t gro
 	if (rc == 0)
 		rc = daos_der2errno(daos_cont_set_owner_no_check(coh, user, group, NULL));
 	if (rc == 0)
-		rc = cont_roots_get(coh, &roots);
+		rc = cont_roots_get(coh, &roots, NULL);
 	if (rc == 0)
 		rc = daos_der2errno(daos_obj_open(coh, roots.cr_oids[0], DAOS_OO_RW, &oh, NULL));
 	if (rc != 0)

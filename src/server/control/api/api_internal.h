@@ -114,8 +114,8 @@ int acl_of(struct call *call, const char *key, struct daos_acl **ret_acl);
 void acl_prop(struct daos_acl *acl, uint32_t type, Mgmt__Prop *ret_prop);
 int do_pool_get_prop(struct call *call);
 int do_pool_set_prop(struct call *call);
-int do_pool_get_acl(struct call *call);
-int do_pool_change_acl(struct call *call);
+int do_get_acl(struct call *call);
+int do_change_acl(struct call *call);
 int do_cont_set_owner(struct call *call);
 int do_cont_unprotect(struct call *call);
 

@@ -1,6 +1,6 @@
 /*
- * Methods of the management API that read and change properties: of pools, their access control
- * lists, owners of containers.
+ * Methods of the management API that read and change properties: those of pools, and the access
+ * control lists and owners of pools and containers. A request with "cont" is about that container.
  */
 #define LOG_FACILITY "control"
 #include <stdlib.h>
@@ -27,6 +27,17 @@ fail_prop(struct call *call, int rc, const char *pool)
 	return fail(call, rc, "%s(%d): %s", err_name(rc), rc, err_text(rc));
 }
 
+static int
+fail_cont_prop(struct call *call, int rc, const char *pool, const char *cont)
+{
+	if (rc == -DER_NONEXIST && cont[0] != '\0' && call->error[0] == '\0')
+		return fail(call, rc,
+			    "there is no pool \"%s\" with a container \"%s\"; 'dmg pool list' and "
+			    "'dmg pool list-quotas %s' show what exists",
+			    pool, cont, pool);
+	return fail_prop(call, rc, pool);
+}
+
 /* --- properties --- */
 
 static int
@@ -35,8 +46,9 @@ get_props(struct call *call, Mgmt__PropGetRep **ret_rep)
 	Mgmt__PropGetReq req = MGMT__PROP_GET_REQ__INIT;
 
 	req.pool = (char *)str_of(call, "pool");
-	return call_ask(call, OPC_MS_POOL_GET_PROP, &req.base, &mgmt__prop_get_rep__descriptor,
-			ret_rep, MS_QUERY_MS);
+	req.cont = (char *)str_of(call, "cont");
+	return call_ask(call, req.cont[0] != '\0' ? OPC_MS_CONT_GET_PROP : OPC_MS_POOL_GET_PROP,
+			&req.base, &mgmt__prop_get_rep__descriptor, ret_rep, MS_QUERY_MS);
 }
 
 static int
@@ -171,30 +183,45 @@ acl_take(struct call *call, const ProtobufCBinaryData *blob, struct daos_acl **r
 	return 0;
 }
 
-int
-do_pool_get_acl(struct call *call)
+struct access {
+	struct daos_acl *acl;
+	const char *user, *group;
+};
+
+/* The results lie in the call's arena. */
+static int
+access_get(struct call *call, struct access *ret)
 {
-	struct daos_acl none = {.dal_ver = DAOS_ACL_VERSION}, *acl = &none;
-	const char *user = NULL, *group = NULL;
+	static struct daos_acl none = {.dal_ver = DAOS_ACL_VERSION};
 	Mgmt__PropGetRep *rep = NULL;
-	json_t *entries;
-	char **strs = NULL;
-	size_t nr = 0;
 	int rc = get_props(call, &rep);
 
+	*ret = (struct access){.acl = &none, .user = "", .group = ""};
 	for (size_t i = 0; rc == 0 && i < rep->n_props; i++) {
 		const Mgmt__Prop *p = rep->props[i];
 
-		if (p->type == DAOS_PROP_PO_ACL)
-			rc = acl_take(call, &p->blob, &acl);
-		else if (p->type == DAOS_PROP_PO_OWNER)
-			user = p->str;
-		else if (p->type == DAOS_PROP_PO_OWNER_GROUP)
-			group = p->str;
+		if (p->type == DAOS_PROP_PO_ACL || p->type == DAOS_PROP_CO_ACL)
+			rc = acl_take(call, &p->blob, &ret->acl);
+		else if (p->type == DAOS_PROP_PO_OWNER || p->type == DAOS_PROP_CO_OWNER)
+			ret->user = p->str;
+		else if (p->type == DAOS_PROP_PO_OWNER_GROUP || p->type == DAOS_PROP_CO_OWNER_GROUP)
+			ret->group = p->str;
 	}
+	return rc;
+}
+
+int
+do_get_acl(struct call *call)
+{
+	struct access now;
+	json_t *entries;
+	char **strs = NULL;
+	size_t nr = 0;
+	int rc = access_get(call, &now);
+
 	if (rc != 0)
-		return fail_prop(call, rc, str_of(call, "pool"));
-	if (daos_acl_to_strs(acl, &strs, &nr) != 0)
+		return fail_cont_prop(call, rc, str_of(call, "pool"), str_of(call, "cont"));
+	if (daos_acl_to_strs(now.acl, &strs, &nr) != 0)
 		return fail(call, -DER_MISC, "the list cannot be shown as text");
 	entries = json_array();
 	for (size_t i = 0; i < nr; i++) {
@@ -202,8 +229,9 @@ do_pool_get_acl(struct call *call)
 		free(strs[i]);
 	}
 	free(strs);
-	call->response = json_pack("{s:{s:o,s:o,s:o}}", "ACL", "entries", entries, "owner_user",
-				   cli_json_text(user), "owner_group", cli_json_text(group));
+	call->response =
+	    json_pack("{s:{s:o,s:o,s:o}}", "ACL", "entries", entries, "owner_user",
+		      cli_json_text(now.user), "owner_group", cli_json_text(now.group));
 	return 0;
 }
 
@@ -248,28 +276,60 @@ change_of(struct call *call, struct daos_acl **ret_acl, uint32_t *ret_how)
 	return i == ACL_REMOVE ? principal_of(call, ret_acl) : acl_of(call, "entries", ret_acl);
 }
 
+/* Without an entry for OWNER@, the owner's rights come from the entries that match her. */
+static bool
+may_concern_owner(const struct access *now, struct daos_ace *ace)
+{
+	struct daos_ace *owners;
+
+	if (daos_acl_get_ace_for_principal(now->acl, DAOS_ACL_OWNER, NULL, &owners) == 0)
+		return ace->dae_principal_type == DAOS_ACL_OWNER;
+	return ace->dae_principal_type != DAOS_ACL_USER ||
+	       strcmp(ace->dae_principal, now->user) == 0;
+}
+
+/* Refuse a change that could close the owner's handles, and mark the entries of any other. */
+static int
+cont_change_prepare(struct call *call, const struct access *now, struct daos_acl *acl, uint32_t how)
+{
+	for (struct daos_ace *ace = daos_acl_get_next_ace(acl, NULL); ace != NULL;
+	     ace = daos_acl_get_next_ace(acl, ace)) {
+		if (how == ACL_REPLACE || may_concern_owner(now, ace))
+			return fail(call, -DER_NO_PERM,
+				    "that could change the rights of the owner %s; name another "
+				    "user, or use 'dmg container set-owner'",
+				    now->user);
+		ace->dae_reserv = ACE_BY_ADMIN;
+	}
+	return 0;
+}
+
 static int
 change_run(struct call *call, struct daos_acl *acl, uint32_t how)
 {
-	Mgmt__PropGetRep *rep = NULL;
+	const char *pool = str_of(call, "pool"), *cont = str_of(call, "cont");
+	const bool of_cont = cont[0] != '\0';
 	Mgmt__Prop prop, *ptr = &prop;
-	int rc = get_props(call, &rep); /* tells whether there is such a pool */
+	struct access now;
+	int rc = access_get(call, &now);
 
 	if (rc != 0)
+		return fail_cont_prop(call, rc, pool, cont);
+	rc = of_cont ? cont_change_prepare(call, &now, acl, how) : 0;
+	if (rc != 0)
 		return rc;
-	acl_prop(acl, DAOS_PROP_PO_ACL, &prop);
+	acl_prop(acl, of_cont ? DAOS_PROP_CO_ACL : DAOS_PROP_PO_ACL, &prop);
 	prop.how = how;
-	rc = set_props(call, OPC_MS_POOL_SET_PROP, "", &ptr, 1);
+	rc = set_props(call, of_cont ? OPC_MS_CONT_SET_PROP : OPC_MS_POOL_SET_PROP, cont, &ptr, 1);
 	if (rc == -DER_NONEXIST)
 		return fail(call, rc, "\"%.100s\" has no entry: %s(%d)", str_of(call, "principal"),
 			    err_name(rc), rc);
-	return rc != 0 ? rc : do_pool_get_acl(call);
+	return rc != 0 ? fail_prop(call, rc, pool) : do_get_acl(call);
 }
 
 int
-do_pool_change_acl(struct call *call)
+do_change_acl(struct call *call)
 {
-	const char *pool = str_of(call, "pool");
 	struct daos_acl *acl = NULL;
 	uint32_t how = ACL_REPLACE;
 	int rc = change_of(call, &acl, &how);
@@ -278,21 +338,10 @@ do_pool_change_acl(struct call *call)
 		return rc;
 	rc = change_run(call, acl, how);
 	daos_acl_free(acl);
-	return fail_prop(call, rc, pool);
+	return rc;
 }
 
 /* --- containers --- */
-
-static int
-fail_cont_prop(struct call *call, int rc, const char *pool, const char *cont)
-{
-	if (rc == -DER_NONEXIST)
-		return fail(call, rc,
-			    "there is no pool \"%s\" with a container \"%s\"; 'dmg pool list' and "
-			    "'daos container list %s' show what exists",
-			    pool, cont, pool);
-	return fail_prop(call, rc, pool);
-}
 
 int
 do_cont_set_owner(struct call *call)

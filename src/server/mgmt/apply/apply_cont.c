@@ -11,6 +11,7 @@
 #include <daos_prop.h>
 
 #include "proto/feature.h"
+#include "proto/new_owner.h"
 #include "proto/undelete.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
@@ -320,12 +321,31 @@ apply_cont_close(struct ap *a)
 	return 0;
 }
 
+/* A change of the owner without a handle leaves the top directory to a mount. */
+static void
+new_owner_mark(const struct state *st, struct st_cont *cont, const Mgmt__PropSetReq *req)
+{
+	uint64_t flags = 0;
+
+	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER) != NULL)
+		flags |= NEW_OWNER_USER;
+	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL)
+		flags |= NEW_OWNER_GROUP;
+	if (flags == 0 || req->cont_handle.len != 0 || (st->features & FEAT_LEVEL_11) == 0 ||
+	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) != DAOS_PROP_CO_LAYOUT_POSIX)
+		return;
+	flags |= prop_num(&cont->props, PROP_CO_NEW_OWNER, 0) % NEW_OWNER_STEP;
+	must0(prop_set_num(&cont->props, PROP_CO_NEW_OWNER,
+			   st->sys_version * NEW_OWNER_STEP + flags));
+}
+
 int
 apply_cont_prop_set(struct ap *a)
 {
 	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
 	struct st_cont *cont = cont_of(a);
 	const Mgmt__Prop *label = prop_find(req->props, req->n_props, DAOS_PROP_CO_LABEL);
+	const Mgmt__Prop *settled = prop_find(req->props, req->n_props, PROP_CO_NEW_OWNER);
 	const bool accepts_loss = prop_find(req->props, req->n_props, DAOS_PROP_CO_STATUS) != NULL;
 	int rc;
 
@@ -333,8 +353,14 @@ apply_cont_prop_set(struct ap *a)
 		return -DER_NONEXIST;
 	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
 		return ap_rd_fac_drop(a, cont); /* below level 9 */
+	if (settled != NULL) {
+		if (settled->num == prop_num(&cont->props, PROP_CO_NEW_OWNER, 0))
+			must0(prop_set_num(&cont->props, PROP_CO_NEW_OWNER, 0));
+		return 0;
+	}
 	if (accepts_loss && state_exclusions_affect(a->st, cont) &&
-	    state_exclusions_refuse(a->st, cont->pool, user_of(a->st, &req->cont_handle), STEP_ACCEPT))
+	    state_exclusions_refuse(a->st, cont->pool, user_of(a->st, &req->cont_handle),
+				    STEP_ACCEPT))
 		return -DER_BUSY;
 	if (label != NULL) {
 		const struct st_cont *other = state_cont_by_label(cont->pool, label->str);
@@ -352,6 +378,8 @@ apply_cont_prop_set(struct ap *a)
 		ap_handles_recheck(a->st, &cont->handles, &req->cont_handle);
 		cont->revoked_at = ++a->st->sys_version;
 	}
+	if (rc == 0)
+		new_owner_mark(a->st, cont, req);
 	if (rc == 0 && accepts_loss)
 		state_loss_accept(a->st, cont);
 	if (rc == 0 && label != NULL)

@@ -145,7 +145,8 @@ bool health_rebuild_blocked(struct health *h, const struct st_pool *pool);
 void health_unreadable(struct health *h, const struct st_pool *pool);
 void health_too_wide(struct health *h, const struct st_pool *pool);
 
-/* destroyed.c */
+/* occupants.c */
+void health_largest(struct health *h, const struct st_pool *pool);
 void health_destroyed(struct health *h, const struct st_pool *pool);
 /* Turn a finding about a destroyed container into a notice, because nobody can use it. */
 void health_add_destroyed(struct health *h, const struct finding *finding);

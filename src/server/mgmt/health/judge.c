@@ -40,7 +40,7 @@ static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) 
     health_rebuild,    health_unreadable, health_too_wide,
     health_unclean,    health_space,      health_pool_upgrade,
     health_older_data, health_schedules,  health_pool_after_failure,
-    health_destroyed, /* it reads the findings of the others */
+    health_largest,    health_destroyed, /* these two read the findings of the others */
 };
 
 struct health_rank *

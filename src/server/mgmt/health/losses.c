@@ -143,10 +143,11 @@ exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 	if ((h->st->features & FEAT_LEVEL_11) != 0) {
 		f->command =
 		    health_text(h, "dmg pool accept-loss %s", health_pool_name(h, cont->pool));
-		f->text = health_text(h,
-				      "%s '%s' makes it final for the whole pool. Until then, a "
-				      "new container needs an rd_fac that covers the excluded ranks.",
-				      f->text, f->command);
+		f->text =
+		    health_text(h,
+				"%s '%s' makes it final for the whole pool. Until then, a "
+				"new container needs an rd_fac that covers the excluded ranks.",
+				f->text, f->command);
 	} else {
 		f->text = health_text(
 		    h,

@@ -11,6 +11,7 @@
 #include <daos_cont.h>
 
 #include "base/hash.h"
+#include "proto/new_owner.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 #include "proto/undelete.pb-c.h"
@@ -123,6 +124,9 @@ of_props(struct describing *d)
 {
 	const Mgmt__PropSetReq *msg = d->msg;
 
+	/* A mount completes an administrator's change, which has its own entry. */
+	if (msg->n_props == 1 && msg->props[0]->type == PROP_CO_NEW_OWNER)
+		return false;
 	/* libdfs ends the creation of a container like this. */
 	if (msg->n_props == 1 && msg->props[0]->type == DAOS_PROP_CO_ROOTS &&
 	    d->handle->cont != NULL && d->handle->cont->oid_next <= 1)

@@ -247,6 +247,19 @@ pool_list(struct listing *s, const struct st_pool *pool)
 	missing_note(s, pool);
 }
 
+/* Return the container that a member names, or NULL. */
+static const struct st_cont *
+named_cont(const struct state *st, const struct ms_req *req)
+{
+	const Quota__UsageReq *msg = req->msg;
+	const struct st_pool *pool = state_pool_by_name(st, msg->pool);
+	uuid_t uuid;
+
+	return req->from_member && pool != NULL && uuid_parse(msg->cont, uuid) == 0
+		   ? state_cont(pool, uuid)
+		   : NULL;
+}
+
 static int
 rows_list(struct mgmt *mgmt, const struct ms_req *req, struct listing *s)
 {
@@ -261,6 +274,12 @@ rows_list(struct mgmt *mgmt, const struct ms_req *req, struct listing *s)
 		accounts_list(s, h->cont, true);
 		owners_list(s, h->pool, h->cont);
 		missing_note(s, h->pool);
+	} else if (msg->cont[0] != '\0') {
+		const struct st_cont *cont = named_cont(mgmt->st, req);
+
+		if (cont == NULL)
+			return -DER_NONEXIST;
+		accounts_list(s, cont, false);
 	} else if (s->with_owners && msg->pool[0] == '\0') {
 		for (uint32_t i = 0; i < mgmt->st->pools.nr; i++)
 			if (((const struct st_pool *)mgmt->st->pools.v[i])->state == POOL_ST_READY)
@@ -340,29 +359,30 @@ overhead_ask(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Quota__UsageReq *asked = req->msg;
 	const struct st_handle *h = ms_cont_handle(mgmt, &asked->cont_handle);
+	const struct st_cont *c = h != NULL ? h->cont : named_cont(mgmt->st, req);
 	Quota__Overhead *sum = ms_new(req, Quota__Overhead, quota__overhead__init);
 	Eng__OverheadReq msg = ENG__OVERHEAD_REQ__INIT;
 	struct ms_answer *answers;
 	uint32_t nr = 0;
 	uuid_t pool, cont;
 
-	if (h == NULL || sum == NULL ||
-	    (answers = mem_calloc(h->pool->rank_nr, sizeof(*answers))) == NULL)
+	if (c == NULL || sum == NULL ||
+	    (answers = mem_calloc(c->pool->rank_nr, sizeof(*answers))) == NULL)
 		return NULL;
-	for (uint32_t i = 0; i < h->pool->rank_nr; i++) {
-		if (ms_rank_runs(mgmt, state_rank(mgmt->st, h->pool->ranks[i])))
-			answers[nr++].rank = h->pool->ranks[i];
+	for (uint32_t i = 0; i < c->pool->rank_nr; i++) {
+		if (ms_rank_runs(mgmt, state_rank(mgmt->st, c->pool->ranks[i])))
+			answers[nr++].rank = c->pool->ranks[i];
 		else
-			sum->partial |= state_pool_needs(h->pool, h->pool->ranks[i]);
+			sum->partial |= state_pool_needs(c->pool, c->pool->ranks[i]);
 	}
-	uuid_copy(pool, h->pool->uuid);
-	uuid_copy(cont, h->cont->uuid);
+	uuid_copy(pool, c->pool->uuid);
+	uuid_copy(cont, c->uuid);
 	msg.pool = msg_uuid(pool);
 	msg.cont = msg_uuid(cont);
-	msg.snaps_version = h->cont->snaps_at + h->pool->map_version; /* shards may have moved */
-	if (h->cont->snap_nr > 0) {
-		msg.oldest_snap = h->cont->snaps[0].epoch;
-		msg.newest_snap = h->cont->snaps[h->cont->snap_nr - 1].epoch;
+	msg.snaps_version = c->snaps_at + c->pool->map_version; /* shards may have moved */
+	if (c->snap_nr > 0) {
+		msg.oldest_snap = c->snaps[0].epoch;
+		msg.newest_snap = c->snaps[c->snap_nr - 1].epoch;
 	}
 	(void)ms_fanout(mgmt, OPC_ENG_OVERHEAD, &msg.base, &eng__overhead_rep__descriptor, answers,
 			nr, MS_POOL_QUERY_CALL_MS);

@@ -21,6 +21,7 @@
 #include "proto/object/summary_defs.h"
 #include "proto/security/capability.h"
 #include "proto/msg.h"
+#include "proto/new_owner.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/requests/requests.h"
@@ -333,6 +334,7 @@ rights_to_see(uint32_t type)
 	case PROP_CO_CLASS_RULE:
 	case PROP_CO_RD_FAC_FIXED:
 	case PROP_CO_ROLLBACK:
+	case PROP_CO_NEW_OWNER:
 	case DAOS_PROP_CO_REDUN_LVL:
 	case DAOS_PROP_CO_CSUM:
 	case DAOS_PROP_CO_CSUM_CHUNK_SIZE:
@@ -554,6 +556,7 @@ svc_cont_query(struct mgmt *mgmt, struct ms_req *req)
 	const Mgmt__ContQueryReq *msg = req->msg;
 	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
 	Mgmt__ContQueryRep *rep = ms_new(req, Mgmt__ContQueryRep, mgmt__cont_query_rep__init);
+	const Mgmt__Prop *owner;
 	int rc;
 
 	if (rep == NULL)
@@ -565,9 +568,13 @@ svc_cont_query(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	req->reply = &rep->base;
 	rc = ms_props_msg(&req->arena, h->pool, h->cont, &rep->props, &rep->n_props);
-	if (rc == 0)
-		ms_props_hide(h->rights, rep->props, &rep->n_props);
-	return rc;
+	if (rc != 0)
+		return rc;
+	owner = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_OWNER);
+	if (owner != NULL && h->up != NULL && access_owner_admits(&h->cont->props, h->up->user))
+		rep->admitted_by = owner->str;
+	ms_props_hide(h->rights, rep->props, &rep->n_props);
+	return 0;
 }
 
 int co_fn

@@ -12,6 +12,7 @@
 #include <daos_security.h>
 
 #include "proto/msg.h"
+#include "proto/new_owner.h"
 #include "proto/object/atime_defs.h"
 #include "proto/undelete.h"
 #include "server/mgmt/history/history.h"
@@ -152,6 +153,8 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 		if (msg->props[i]->type == DAOS_PROP_CO_OWNER ||
 		    msg->props[i]->type == DAOS_PROP_CO_OWNER_GROUP)
 			need = DAOS_ACL_PERM_SET_OWNER;
+		if (msg->props[i]->type == PROP_CO_NEW_OWNER)
+			need = DAOS_ACL_PERM_WRITE;
 		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE) /* it destroys snapshots */
 			need |= DAOS_ACL_PERM_WRITE;
 		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE &&
@@ -219,6 +222,11 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
 	if (rc != 0)
 		return rc;
+	/* Only a mark that exists can be cleared, so no log below level 11 has that property. */
+	if (prop_find(msg->props, msg->n_props, PROP_CO_NEW_OWNER) != NULL &&
+	    (t.cont == NULL || msg->n_props > 1 ||
+	     prop_num(&t.cont->props, PROP_CO_NEW_OWNER, 0) == 0))
+		return -DER_INVAL;
 	if (!may_set(&t, msg))
 		return -DER_NO_PERM;
 	if (t.cont == NULL && !carries_rd_fac(mgmt->st, t.pool, msg) && !system_narrows(mgmt->st))

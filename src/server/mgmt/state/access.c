@@ -7,6 +7,7 @@
 #include <daos_errno.h>
 #include <daos_security.h>
 
+#include "proto/mgmt_defs.h"
 #include "server/mgmt/state/prop.h"
 
 bool
@@ -105,6 +106,7 @@ in_group(const struct access_who *who, const char *group, size_t len)
 
 struct found {
 	bool owner, user, group, everyone;
+	bool user_by_admin;
 	uint64_t owner_perms, user_perms, group_perms, everyone_perms;
 	uint64_t owner_group_perms; /* whether or not the user is a member */
 };
@@ -139,6 +141,7 @@ look(const struct blob *props, bool is_cont, const struct access_who *who, struc
 		case DAOS_ACL_USER:
 			if (same(who->user, name, strlen(name))) {
 				f->user = true;
+				f->user_by_admin = ace.dae_reserv == ACE_BY_ADMIN;
 				f->user_perms = perms;
 			}
 			break;
@@ -187,6 +190,15 @@ bool
 access_is_owner(const struct blob *cont_props, const char *user)
 {
 	return access_names(cont_props, DAOS_PROP_CO_OWNER, user);
+}
+
+bool
+access_owner_admits(const struct blob *cont_props, const char *user)
+{
+	struct found f = {0};
+
+	look(cont_props, true, &(struct access_who){.user = user}, &f);
+	return f.user_perms != 0 && !f.user_by_admin;
 }
 
 bool

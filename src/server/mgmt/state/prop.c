@@ -22,6 +22,7 @@
 #include "proto/default_redundancy.h"
 #include "proto/mgmt_defs.h"
 #include "proto/snap_schedule.h"
+#include "proto/new_owner.h"
 #include "proto/undelete.h"
 
 enum {
@@ -133,6 +134,7 @@ static const struct prop_def cont_defs[] = {
     OWN(PROP_CO_SNAP_SCHEDULE, UINT64_MAX),
     OWN(PROP_CO_PROTECT, 1),
     OWN(PROP_CO_USER_DIRECTORIES, 1),
+    NUM(PROP_CO_NEW_OWNER, PF_SET | PF_RARE, 0, 1, UINT64_MAX),
     {.type = DAOS_PROP_CO_ACL, .kind = PROP_KIND_BLOB, .flags = PF_CREATE | PF_SET},
     NUM(DAOS_PROP_CO_COMPRESS, PF_CREATE | PF_UNDONE, DAOS_PROP_CO_COMPRESS_OFF, 0,
 	DAOS_PROP_CO_COMPRESS_DEFLATE4),

@@ -68,6 +68,8 @@ uint64_t access_perms(const struct blob *props, bool is_cont, const struct acces
 /* Tell whether the property of this type is the user, who may be NULL. */
 bool access_names(const struct blob *props, uint32_t type, const char *user);
 bool access_is_owner(const struct blob *cont_props, const char *user);
+/* Tell whether an entry names the user, and no administrator has made it. */
+bool access_owner_admits(const struct blob *cont_props, const char *user);
 /* Tell whether the ACL has the entry for GROUP@ that was a default until release 9. */
 bool access_has_old_default(const struct blob *props, bool is_cont);
 

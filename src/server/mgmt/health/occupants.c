@@ -1,7 +1,7 @@
 /*
- * Findings about destroyed containers that a pool keeps for an undelete (undelete/README.md), for
- * judge.c. They are named when the pool is short of space. Damage to one is only a notice, because
- * nobody can use it.
+ * Names the containers that hold the space of a pool that is short of it, for judge.c: the largest
+ * ones, and the destroyed ones that it keeps for an undelete (undelete/README.md). Damage to a
+ * destroyed container is only a notice, because nobody can use it.
  */
 #include "base/bytes.h"
 #include "server/mgmt/health/health.h"
@@ -45,6 +45,39 @@ static const char *
 former_name(struct health *h, const struct st_cont *cont)
 {
 	return cont->label[0] != '\0' ? cont->label : health_cont_name(h, cont);
+}
+
+/* The text names no owners, because monitoring systems show it to others. */
+void
+health_largest(struct health *h, const struct st_pool *pool)
+{
+	const char *name = health_pool_name(h, pool), *list = "";
+	struct sized largest[NAMED_NR] = {{0}};
+	char size[BYTES_STR_LEN];
+
+	if (!is_short_of_space(h, pool))
+		return;
+	uvec_for_each (cont, const struct st_cont, &pool->conts)
+		if (!st_cont_is_destroyed(cont))
+			largest_add(largest, (struct sized){cont, ms_cont_bytes(h->mgmt, cont)});
+	for (int i = 0; i < NAMED_NR && largest[i].bytes > 0; i++) {
+		const uint32_t snap_nr = largest[i].cont->snap_nr;
+
+		list = health_text(h, "%s%s%s (%s", list, i > 0 ? ", " : "",
+				   health_cont_name(h, largest[i].cont),
+				   bytes_fmt_bin(largest[i].bytes, size));
+		list = snap_nr == 0 ? health_text(h, "%s)", list)
+				    : health_text(h, "%s with %u snapshot%s)", list, snap_nr,
+						  snap_nr > 1 ? "s" : "");
+	}
+	if (list[0] != '\0')
+		health_say(
+		    h,
+		    (struct finding){.kind = "pool_largest_containers",
+				     .severity = HEALTH_NOTICE,
+				     .pool = pool,
+				     .command = health_text(h, "dmg pool list-quotas %s", name)},
+		    "Pool %s is short of space. Its largest containers: %s.", name, list);
 }
 
 void
