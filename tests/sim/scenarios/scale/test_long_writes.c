@@ -655,15 +655,13 @@ static void
 crowd(uint64_t seed)
 {
 	struct sc *sc = &site.sc;
-	uint64_t began_ns;
 
 	large_open(seed, every_kind[seed % 4]);
-	began_ns = sim_now_ns(sc->sim);
 	for (uint32_t target = 0; target < 2 * ENGINE_NR; target++)
 		staging_of(target)->blk_max = (1 + seed % 3) * LARGE_CHUNK / 4096;
 	for (uintptr_t i = 0; i < CROWD; i++)
 		sc_spawn(sc, 1, share_write, (void *)i);
-	SC_CHECK(sc_join(sc, 600 * SC_SEC) && sim_now_ns(sc->sim) - began_ns < 10 * SC_SEC);
+	SC_CHECK(sc_join(sc, 2 * SC_SEC));
 	for (uint64_t i = 0; i < CROWD; i++)
 		SC_CHECK(get(DAOS_TX_NONE, i * LARGE, LARGE) == LARGE &&
 			 memcmp(site.buf, site.data, LARGE) == 0);
@@ -677,7 +675,7 @@ static void
 without_data_tier(uint64_t seed)
 {
 	site_open(seed, 0);
-	site.len = sizeof(site.data);
+	site.len = LARGE;
 	array_open(seed % 2 == 0 ? OC_S1 : OC_RP_2G1, LARGE_CHUNK, DC_OO_IN_ORDER);
 	SC_RC(call((daos_range_t){0, site.len}));
 	SC_CHECK(prefix_check(DAOS_TX_NONE) == site.len && staged_nr() == 0);
