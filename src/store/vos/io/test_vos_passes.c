@@ -1,4 +1,5 @@
-/* How often a target computes a CRC of the bytes that it writes and reads. */
+/* How often a target computes a CRC of the bytes that it writes and reads, and when it writes
+ * them beside their log record. */
 #include "store/vos/test_vos_frame.h"
 
 #include <endian.h>
@@ -230,6 +231,54 @@ unaligned(struct with_pool *w)
 	return 0;
 }
 
+static struct vos_update *co_fn
+update_of(struct with_pool *w, struct value *v, uint64_t bytes)
+{
+	struct vos_update *up = NULL;
+
+	*v = (struct value){{0, bytes}, 1};
+	if (vos_update_begin(w->cont, io_of(v), &up) != 0)
+		abort();
+	return up;
+}
+
+static bool co_fn
+overlaps(struct with_pool *w, uint64_t bytes)
+{
+	struct value v;
+	struct vos_update *up = update_of(w, &v, bytes);
+	const bool result = vos_update_overlaps(up);
+
+	vos_update_cancel(up);
+	return result;
+}
+
+/* Small updates would wait for the data of a large one that is written beside its log record. */
+static int co_fn
+large_overlaps(struct with_pool *w)
+{
+	enum { MIB = 1 << 20 };
+	struct vos_update *large;
+	uint32_t paused_nr = 0;
+	struct value v;
+
+	check(overlaps(w, MIB) && !overlaps(w, MIB + 1));
+	check(overlaps(w, CELL) && overlaps(w, MIB)); /* one after the other */
+	large = update_of(w, &v, MIB);
+	check(overlaps(w, CELL) && !vos_update_overlaps(large));
+	vos_update_cancel(large);
+	while (!overlaps(w, MIB) && paused_nr < 1000)
+		paused_nr++;
+	check(paused_nr > 10 && paused_nr < 100);
+	return 0;
+}
+
+static void
+test_large_overlaps(void **state)
+{
+	run_with_pool(large_overlaps, 16 << 20, 16 << 20);
+}
+
 static void
 test_unaligned(void **state)
 {
@@ -251,9 +300,9 @@ test_reads(void **state)
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_writes),
-					   cmocka_unit_test(test_reads),
-					   cmocka_unit_test(test_unaligned)};
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(test_writes), cmocka_unit_test(test_reads),
+	    cmocka_unit_test(test_large_overlaps), cmocka_unit_test(test_unaligned)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
