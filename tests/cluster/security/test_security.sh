@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # A system with certificates and three ordinary users: sharing, each right of an ACL, a user without rights, bad certificates.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests sharing
 full_tests no_rights

@@ -3,7 +3,7 @@
 #
 # A sample is a system of several ranks on one server, with the containers plain, rp2 and ec21 in pool tank. Each release is built to
 # write its sample, unless the directory $DAOS_TEST_SAMPLES has it as COMMIT.tar.xz. $DAOS_TEST_SEED repeats the points of the kills.
-. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 killed_7_0_0 killed_8_0_0 killed_9_0_0 rank_returns_later
 full_tests converted_by_8_0_0 older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup encrypted_state_is_restored move_is_finished

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Encryption at rest, as docs/setup/encryption.md describes it.
-. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 default_tests nothing_stored_plain
 full_tests markers_found_without_key bad_keys master_key_changed encrypted_recovery encrypted_for_a_user encrypted_drives \

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2016
 # In a shared container, users are charged for exactly their files, whatever the administrator does (docs/operation/quotas.md).
 # $DAOS_TEST_SEED varies charges_follow_files.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests clone_keeps_users restore_exceeds_quotas rollback_at_the_limit checker_corrects_accounts time_stays_after_rollback charges_follow_files
 long_tests former_users_make_room

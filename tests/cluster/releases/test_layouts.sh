@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Stored POSIX containers of every layout (tests/formats/README.md), and their upgrade.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests stored_layouts upgrade stored_usage
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What the commands for quotas accept and answer (docs/operation/quotas.md).
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests quota_numbers projects_of_one_path cloned_project owner_refusal_explained
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The encrypted fabric: what a record of the test's own switch shows, and the change-over of a running system.
-. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 full_tests encrypted_fabric
 full_tests fabric_changes_over members_read_from_the_client provider_cannot_encrypt
