@@ -144,7 +144,7 @@ upgrade_from_10_0_0() { # no writer stops, and no mount is made again
 	PATH=$work/installed/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers
 	replace_client c1 "$old" --write-behind=all
-	replace_client c2 "$old" --write-behind=overwrites
+	replace_client c2 "$old" --write-behind=on
 	on c2 cp -r "$shared/small_tree" /srv/ec/tree
 	on c2 "$old/bin/daos" container create-snap tank ec --snap=before
 	start_writers c1:rp c1:ec c2:rp c2:ec
