@@ -283,10 +283,12 @@ rolling_upgrade_is_refused() { # 10.0.0 still serves a system of 9.0.0
 	eventually ranks_are joined
 	ln -sfn "$prefix" installed
 	for program in "$prefix" "$old"; do
-		PATH=$program/bin:$PATH fails_with "level 10: the system, pool tank;" dmg system restart --rolling --force
+		PATH=$program/bin:$PATH not dmg system restart --rolling --force 2>said
+		grep -E "level 10: the system, (pool \w+, )*pool tank[,;]" said # a sample may have further pools
 	done
 	PATH=$old/bin:$PATH eventually dmg system upgrade
-	fails_with "level 10: pool tank; with release 10.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
+	not dmg system restart --rolling --force 2>said
+	grep -E "level 10: (pool \w+, )*pool tank.*; with release 10.0.0 on all servers, run .*'dmg pool upgrade tank'" said
 	ranks_are joined
 
 	# Only the pool is left to convert.
