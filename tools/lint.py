@@ -70,10 +70,23 @@ def language(name: str) -> str:
     return "shell" if re.match(rb"#!.*\b(ba|da)?sh\b", first) else ""
 
 
+def changed_since(commit: str) -> set[str]:
+    """The files with other lines than in the commit. A move does not count, and neither do the includes and guards that it changes."""
+    fields = iter(git("diff", "-M", "--numstat", r"-I^#(include |ifndef \w+_H$|define \w+_H$)", commit))
+    changed = set()
+    for field in fields:
+        added, removed, name = field.split("\t")
+        if not name:  # the old and the new name follow
+            _, name = next(fields), next(fields)
+        if (added, removed) != ("0", "0"):
+            changed.add(name)
+    return changed
+
+
 def unreleased(files: list[str]) -> list[str]:
     """Those of the files that differ from the latest release, or whose linter's settings do."""
     release = subprocess.run(["tools/last-release.sh"], stdout=subprocess.PIPE, text=True).stdout.strip() or FIRST_RELEASE
-    changed = {*git("diff", "--name-only", "--no-renames", release), *git("ls-files", "--others", "--exclude-standard")}
+    changed = {*changed_since(release), *git("ls-files", "--others", "--exclude-standard")}
     languages = {SETTINGS[name] for name in changed & SETTINGS.keys()}
     return [name for name in files if name in changed or language(name) in languages]
 

@@ -21,14 +21,15 @@ for sample in "$here"/samples/*; do
 	rm -rf "$dir/scm"
 	mkdir "$dir/scm"
 	tar -xJf "$sample/files.tar.xz" -C "$dir/scm"
-	(cd "$dir/scm" && sha256sum -- *) >"$dir/before"
+	files=("$dir"/scm/*)
+	before=$(cksum "${files[@]}")
 	"$vos_dump" verify "$dir/scm" || fail "$name does not verify; every release must read what an earlier one stored"
 	"$here/show.sh" "$vos_dump" "$dir/scm" >"$dir/shown"
 	diff -u "$sample/dump.txt" "$dir/shown" || fail "$name reads differently; edit its dump.txt only if vos_dump's wording changed"
 	cp "$here"/recovery/* "$dir/scm"
 	truncate -s %4096 "$dir"/scm/backup* # as an engine pads its copy
 	"$format_sample" check "$dir/scm" || fail "the engine cannot use $name; every release must read what an earlier one stored"
-	(cd "$dir/scm" && sha256sum --quiet -c "$dir/before") || fail "reading $name changed its files"
+	[ "$(cksum "${files[@]}")" = "$before" ] || fail "reading $name changed its files"
 done
 mkdir "$dir/encrypted"
 tar -xJf "$here/encrypted/files.tar.xz" -C "$dir/encrypted"

@@ -10,6 +10,7 @@ import random
 import re
 import secrets
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -103,6 +104,9 @@ def start(test: Test, build: Path, links: dict[str, Path]) -> Running:
     command = [str(links.get(os.path.relpath(build / word, build), word)) for word in test.command]
     # With MALLOC_PERTURB_, malloc() fills the memory that it hands out and takes back.
     env = {**os.environ, **SANITIZER_OPTIONS, "MALLOC_PERTURB_": "165", "DAOS_CHECK_INVARIANTS": "1", **test.env}
+    # A wrapper such as pyenv's takes ten times as long to start as Python itself.
+    if not os.path.samefile(shutil.which("python3") or sys.executable, sys.executable):
+        env["PATH"] = f"{os.path.dirname(sys.executable)}:{env['PATH']}"
     log = log_of(test, build)
     log.parent.mkdir(exist_ok=True)
     with log.open("wb") as output:

@@ -1,11 +1,14 @@
 #!/usr/bin/python3 -B
 """Plans for surveys of imagined hosts."""
+import copy
 import os
 import tempfile
 import unittest
 from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
+
+import yaml
 
 from collection.plugins.module_utils import drives, keys, packaging
 from collection.plugins.module_utils.common import CERTS, CHOICES_YML, MARK, SERVER_YML, Refusal, confirm_file
@@ -16,6 +19,20 @@ from collection.plugins.plugin_utils.site import Options
 
 ADDRESSES = {**{f"s{i}": f"10.0.0.{i}" for i in range(1, 7)}, "c1": "10.0.1.1"}
 STOPPED = {"kind": "rank_stopped", "severity": "warning", "text": "Rank 1 is stopped.", "command": "dmg system start"}
+
+
+def remembering(function):
+    results = {}
+
+    def call(*args, **kwargs):
+        if (key := repr((args, kwargs))) not in results:
+            results[key] = function(*args, **kwargs)
+        return copy.deepcopy(results[key])
+    return call
+
+
+# The plans write and read the same files again and again, and PyYAML would take most of the time.
+yaml.dump, yaml.load = remembering(yaml.dump), remembering(yaml.load)
 
 
 def drive(i, **more):
