@@ -110,7 +110,7 @@ load(const char *outcome)
 	}
 	libdfs.untraced_global2local = dlsym(library, "dfs_obj_global2local");
 	if (libdfs.dfs_init() != 0) {
-		say("cannot start libdaos: out of memory; %s", outcome);
+		say("cannot start libdaos: out of memory, or a variable is wrong; %s", outcome);
 		return false;
 	}
 	libdfs.dc_give_up_when(guard_give_up);

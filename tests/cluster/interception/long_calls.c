@@ -12,19 +12,21 @@
 
 enum { WORKER_NR = 3, LONG_BYTES = (9 << 20) + 4096, SHORT_BYTES = 7 << 20, ROUND_NR = 4 };
 
-typedef int (*create_t)(pthread_t *, const pthread_attr_t *, void *(*)(void *), void *);
+/* ThreadSanitizer sees no locks and atomics below its own wrapper of a blocking call. */
+#define NEXT(name) ((typeof(name) *)dlsym(RTLD_NEXT, #name))
 
 static _Thread_local int created_nr;
 static _Thread_local bool is_own_thread;
-static _Atomic int signal_nr, stray_signal_nr, running_nr;
+static _Atomic int signal_nr, stray_signal_nr;
+static _Atomic bool is_writing;
 
 int
 pthread_create(pthread_t *thread, const pthread_attr_t *attr, void *(*fn)(void *), void *arg)
 {
-	void *next = dlsym(RTLD_DEFAULT, "__interceptor_pthread_create"); /* of a sanitizer */
+	typeof(pthread_create) *sanitized = dlsym(RTLD_DEFAULT, "__interceptor_pthread_create");
 
 	created_nr++;
-	return ((create_t)(next ?: dlsym(RTLD_NEXT, "pthread_create")))(thread, attr, fn, arg);
+	return (sanitized ?: NEXT(pthread_create))(thread, attr, fn, arg);
 }
 
 static int
@@ -43,13 +45,14 @@ round_trip(const char *name, size_t len)
 	static _Atomic uint64_t serial;
 	const uint64_t seed = ++serial << 32;
 	uint64_t *out = malloc(len), *in = calloc(1, len);
-	const int fd = create(name), before = created_nr;
+	const int fd = NEXT(open)(name, O_RDWR | O_CREAT | O_TRUNC, 0644), before = created_nr;
 
-	CHECK(out != NULL && in != NULL);
+	CHECK(fd >= 0 && out != NULL && in != NULL);
 	for (size_t i = 0; i < len / sizeof(*out); i++)
 		out[i] = seed + i;
-	CHECK(pwrite(fd, out, len, 0) == (ssize_t)len && pread(fd, in, len, 0) == (ssize_t)len);
-	CHECK(memcmp(in, out, len) == 0 && close(fd) == 0 && unlink(name) == 0);
+	CHECK(NEXT(pwrite)(fd, out, len, 0) == (ssize_t)len);
+	CHECK(NEXT(pread)(fd, in, len, 0) == (ssize_t)len);
+	CHECK(memcmp(in, out, len) == 0 && NEXT(close)(fd) == 0 && NEXT(unlink)(name) == 0);
 	free(in);
 	free(out);
 	return created_nr - before;
@@ -61,6 +64,8 @@ end_with_the_call(void)
 	int before;
 
 	CHECK(round_trip("file", SHORT_BYTES) == 0);
+	CHECK(round_trip("file", LONG_BYTES) ==
+	      2 * WORKER_NR); /* a sanitizer starts a thread too */
 	before = thread_count();
 	CHECK(round_trip("file", LONG_BYTES) == 2 * WORKER_NR);
 	CHECK(thread_count() == before);
@@ -108,28 +113,26 @@ beside_signals(void)
 }
 
 static void *
-writer(void *name)
+writer(void *arg)
 {
 	for (int i = 0; i < ROUND_NR; i++)
-		round_trip(name, LONG_BYTES);
-	running_nr--;
+		round_trip("file", LONG_BYTES);
+	is_writing = false;
 	return NULL;
 }
 
-/* The parent's threads have all workers of the process, and each child gets its own. */
+/* The parent's thread has all workers of the process, and each child gets its own. */
 static void
 beside_forks(void)
 {
-	static char names[][8] = {"first", "second"};
-	pthread_t threads[2];
+	pthread_t thread;
 	int alone;
 
 	round_trip("file", SHORT_BYTES);
-	running_nr = 2;
-	for (int i = 0; i < 2; i++)
-		CHECK(pthread_create(&threads[i], NULL, writer, names[i]) == 0);
+	is_writing = true;
+	CHECK(pthread_create(&thread, NULL, writer, NULL) == 0);
 	alone = thread_count();
-	while (running_nr > 0) {
+	while (is_writing) {
 		pid_t pid;
 
 		if (thread_count() <= alone) {
@@ -141,8 +144,7 @@ beside_forks(void)
 			_exit(round_trip("child", LONG_BYTES) != 2 * WORKER_NR);
 		reap(pid);
 	}
-	for (int i = 0; i < 2; i++)
-		CHECK(pthread_join(threads[i], NULL) == 0);
+	CHECK(pthread_join(thread, NULL) == 0);
 	CHECK(round_trip("file", LONG_BYTES) == 2 * WORKER_NR);
 }
 

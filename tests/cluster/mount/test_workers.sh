@@ -6,6 +6,7 @@ default_tests workers_of_libraries workers_bad_variable
 full_tests workers_beside_forks workers_of_pydaos workers_do_not_race
 
 export DAOS_WORKER_THREADS=3
+export DAOS_TEST_TRANSPORT=tcp # so that the workers also get the records of TLS
 
 need_two_cores() { [ "$(nproc)" -gt 1 ] || skip "a thread on one core has no workers"; }
 
@@ -48,12 +49,12 @@ with fsspec.open("daos://tank/home/long", "rb") as file:
 	[ "$(grep -c daos-worker trace)" -ge 6 ]
 }
 
-# The interception libraries are never built with a sanitizer, but they load the libdfs that lies beside them.
+# The interception libraries are never built with a sanitizer, but a copy without a libdfs beside it loads the one in the search path.
 workers_do_not_race() {
 	long_calls_build clang-22 -fsanitize=thread
 	tsan_build src/client/dfs/libdfs.so
 	mkdir -p sanitized
 	cp "$prefix/lib64/libpil4dfs.so" sanitized
-	ln -sf "$tsan/src/client/dfs/libdfs.so" sanitized
-	TSAN_OPTIONS="suppressions=$root/tools/tsan.supp die_after_fork=0" long_calls "$work/sanitized/libpil4dfs.so"
+	LD_LIBRARY_PATH=$tsan/src/client/dfs TSAN_OPTIONS="suppressions=$root/tools/tsan.supp die_after_fork=0" \
+		long_calls "$work/sanitized/libpil4dfs.so"
 }
