@@ -2,7 +2,7 @@
  * Checks, for judge.c, whether the system would survive the next fault, while the other files
  * report faults that have happened. For each fault that the system promises to survive, it checks
  * what would then be needed: the files for a restart, a majority of the service's replicas
- * elsewhere, and every pool's storage on the other ranks. README.md has the table.
+ * elsewhere, and every pool's storage on the other ranks.
  */
 #include <sys/param.h>
 

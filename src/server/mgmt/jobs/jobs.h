@@ -1,4 +1,4 @@
-/* The service's part in showing, limiting and evicting jobs. README.md defines the terms. */
+/* The service's part in showing, limiting and evicting jobs. See README.md. */
 #ifndef MGMT_JOBS_H
 #define MGMT_JOBS_H
 

@@ -1,4 +1,8 @@
-/* The old rules that act within a command (old_hooks.h). */
+/*
+ * The old rules that act within a command (old_hooks.h). A log of an earlier release must replay to
+ * the same state as it did there. Each hook therefore restores some old rules, and does nothing in
+ * a state whose features have ended them.
+ */
 #include "server/mgmt/state/old_hooks.h"
 
 #include "server/mgmt/state/pools/census.h"
@@ -43,7 +47,8 @@ old_is_absent_or_of(const void *rank, const struct st_target *t)
 
 /* --- the hooks --- */
 
-/* The fault domains that were absent could not outnumber the largest rd_fac. */
+/* Old rule: a rank was not marked down if more fault domains would then be absent than the largest
+ * rd_fac of the pool, or if all of them would be. */
 bool
 old_rank_must_stay(const struct state *st, const struct st_pool *pool, uint32_t rank)
 {
@@ -65,6 +70,8 @@ old_rank_must_stay(const struct state *st, const struct st_pool *pool, uint32_t 
 	return away_nr > state_pool_tolerated(pool);
 }
 
+/* Old rule: targets that left counted as empty if any other target was absent, whichever had failed
+ * first. Today they do so only if they may block that target's resync. */
 bool
 old_writes_off(const struct st_pool *pool, const struct target_set *set)
 {
@@ -74,6 +81,8 @@ old_writes_off(const struct st_pool *pool, const struct target_set *set)
 	return false;
 }
 
+/* Old rules: nothing recorded how recent the copy of a target was when it went down. Nor did
+ * engines confirm its absence, so it may have missed any write. */
 void
 old_absence_trim(const struct state *st, struct st_target *t)
 {
@@ -83,6 +92,8 @@ old_absence_trim(const struct state *st, struct st_target *t)
 		st_target_confirmations_forget(t);
 }
 
+/* Old rules: while a target with shards was down, no new target entered the layout, and no returned
+ * one did. A drain did not wait for an extension. */
 void
 old_scope_trim(const struct state *st, const struct st_pool *pool, struct goal_scope *scope)
 {
@@ -91,7 +102,18 @@ old_scope_trim(const struct state *st, const struct st_pool *pool, struct goal_s
 	scope->drains_wait &= !old_system_rule(st, OLD_RELEASE_7);
 }
 
-/* Only the question about reverted storage has targets in doubt. */
+/*
+ * Make the record of a loss what the old rules stored:
+ *
+ * - Reverted storage never counted as leaving a group without any copy.
+ * - The map of the loss named no earlier loss, and no target that waits for a later failure.
+ * - A PARTIAL target that was not lost counted as up to date. If it was in doubt beside reverted
+ *   storage, it counted as an older copy from the beginning of the loss.
+ * - Most members kept their own place in the order of failures. While a rebuild had to complete
+ *   every group, they had none.
+ *
+ * Only the question about reverted storage has targets in doubt, which tells the two kinds apart.
+ */
 void
 old_loss_trim(const struct state *st, const struct st_pool *pool, const struct loss_question *q,
 	      Mgmt__Loss *loss)

@@ -1,5 +1,5 @@
-/* A pool's move: the phase and progress of its rebuild. Only move.c writes these fields. README.md
- * draws the phases, and state_rebuild.c decides when they change. */
+/* A pool's move: the phase and progress of its rebuild. Only move.c writes these fields, and its
+ * table says which phases may follow each other. state_rebuild.c decides when they change. */
 #ifndef MGMT_STATE_MOVE_H
 #define MGMT_STATE_MOVE_H
 

@@ -1,7 +1,7 @@
 /*
  * The interface of the files that plan rebuilds, order resyncs and give up targets. These functions
- * read and change only the replicated state, so every replica computes the same result. README.md
- * in this folder defines the terms, and server/rebuild/README.md describes the protocol.
+ * read and change only the replicated state, so every replica computes the same result.
+ * server/rebuild/README.md describes the protocol and its terms.
  */
 #ifndef MGMT_STATE_REBUILD_H
 #define MGMT_STATE_REBUILD_H

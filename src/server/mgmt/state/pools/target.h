@@ -1,6 +1,6 @@
 /*
  * The service's record of one target of a pool: whether it is up, whether it has shards, and which
- * writes it may have missed. README.md in this folder draws the states and defines the terms.
+ * writes it may have missed. server/rebuild/README.md defines the terms.
  *
  * Only target.c writes the recovery fields. The enums from `state` to `exclusion` change by events
  * (st_target_on()), and the other fields by the functions below. The other files of this folder
