@@ -27,6 +27,7 @@ mount_above() {
 }
 
 rc=0
+err=$(abort_dead_mounts "$EUID") || { complain "$err"; exit 1; } # any use of such a mount would wait for ever
 if [ "${1:-}" != --here ]; then
 	if [ $# = 0 ] && here=$(mount_above "$(pwd -P)"); then set -- "$here"; fi
 	[ -n "${1:-}" ] || { usage >&2; exit 1; }

@@ -51,6 +51,13 @@ job_daemons() {
 	done
 }
 
+abort_dead() {
+	local err
+	local -a prefix
+	mapfile -t prefix < <(user_prefix)
+	err=$(abort_dead_mounts "$uid" "${prefix[@]}" 9>&-) || { complain "$err"; rc=1; }
+}
+
 remove_mounts() {
 	local escaped dir err i
 	local -a daemons dirs=() devices=()
@@ -72,6 +79,7 @@ remove_mounts() {
 		stop "${daemons[@]}"
 		mapfile -t daemons < <(job_daemons) # a keeper may have started another dfuse just before its own end
 		stop "${daemons[@]}"
+		abort_dead
 	fi
 	for dir in "${dirs[@]}"; do mount_point_remove "$dir" as_user; done
 }
@@ -80,6 +88,7 @@ if [ ! -e "$record/running/$job" ]; then
 	echo "$name: the prologue has no record of job $job of user $user; nothing to do" >&2
 	exit 0
 fi
+abort_dead
 running=("$record"/running/*)
 if [ ${#running[@]} -gt 1 ]; then # the user's other jobs may use the same mounts
 	rm -- "$record/running/$job"

@@ -49,12 +49,12 @@ hook_begin() {
 
 # The user controls the paths of the mounts, so root does not act on them with its own rights.
 as_user() {
-	if [ "$EUID" = "$uid" ]; then
-		"$@"
-	else
-		setpriv --reuid "$uid" --regid "$(id -g -- "$user")" --init-groups "$@" 9>&-
-	fi
+	local -a prefix
+	mapfile -t prefix < <(user_prefix)
+	"${prefix[@]}" "$@" 9>&-
 }
+# Print the words that give a command the user's rights, one on each line.
+user_prefix() { [ "$EUID" = "$uid" ] || printf '%s\n' setpriv --reuid "$uid" --regid "$(id -g -- "$user")" --init-groups; }
 
 # Print the user's dfuse mounts as "DEVICE MOUNT_POINT", with the mount point escaped as in /proc.
 user_mounts() {

@@ -32,6 +32,61 @@ mount_survivor() {
 		"which keeps dfuse alive (process ${servers// /, })"
 }
 
+# --- mounts whose dfuse was killed while a thread of it waited in the kernel. That thread keeps the connection open, so it waits for
+# ever, and so does every user of the mount. Its name is "notify" and the number of the connection. ---
+
+# state_of /proc/PID: print the inode of the memory that the dfuse, the keeper and the standbys of one mount share.
+state_of() { find "$1/fd" -lname '/memfd:dfuse-state*' -exec stat -Lc %i {} + 2>/dev/null; }
+
+# is_served_by_others /proc/PID/task/TID CONNECTION: does a living process have the mount of that thread?
+is_served_by_others() {
+	local proc state escaped type dir
+	state=$(state_of "$1")
+	for proc in $(dfuse_processes); do
+		[[ -z $state || $(state_of "$proc") != *"$state"* ]] || return 0
+	done
+	# A dfuse that has taken over a hidden mount has got the number of the mount that hides it.
+	while read -r type escaped; do
+		printf -v dir %b "${escaped//\\/\\0}"
+		[[ $type = fuse.daos && -z $(dfuse_processes "$dir") ]] || return 0
+	done < <(awk -v device="$(($2 >> 20)):$(($2 & 0xfffff))" '$3 == device { print $(NF - 2), $5 }' /proc/self/mountinfo)
+	return 1
+}
+
+# connection_abort CONNECTION [PREFIX-OF-COMMAND...]: root can do that even where the control file system of FUSE is not mounted.
+connection_abort() {
+	local control=/sys/fs/fuse/connections
+	# shellcheck disable=SC2016
+	local -a abort=("${@:2}" sh -c 'echo 1 >"$1"' - "$control/$1/abort")
+	if [[ -d $control/$1 || $EUID != 0 ]]; then
+		"${abort[@]}"
+	else
+		# shellcheck disable=SC2016
+		unshare --mount sh -c 'mount -t fusectl fusectl "$0" && exec "$@"' "$control" "${abort[@]}"
+	fi 2>/dev/null
+}
+
+# abort_dead_mounts UID [PREFIX-OF-COMMAND...]: end the user's connections of that kind. The prefix is a program that gives a command
+# the user's rights, because the user chooses the names of threads. Prints the reason of a failure.
+abort_dead_mounts() {
+	local proc thread name status=0
+	for proc in $(dfuse_processes); do
+		grep -qs '^State:.Z' "$proc/status" || continue
+		for thread in "$proc"/task/*; do
+			{ read -r name <"$thread/comm"; } 2>/dev/null || continue
+			[[ $name =~ ^notify([1-9][0-9]*)$ && $(stat -c %u "$thread" 2>/dev/null) = "$1" ]] || continue
+			name=${BASH_REMATCH[1]}
+			! is_served_by_others "$thread" "$name" || break
+			connection_abort "$name" "${@:2}" || [ ! -e "$thread" ] || {
+				echo "a killed dfuse (process ${proc#/proc/}) still holds its mount; ask root to run umount -f on that"
+				status=1
+			}
+			break
+		done
+	done
+	return $status
+}
+
 # --- mounts that several jobs of a user share. Each job has a dfuse or a standby, whose environment names the job. ---
 
 # Print what tells this job from the user's others on the node; nothing outside a job.

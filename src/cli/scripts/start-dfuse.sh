@@ -60,6 +60,7 @@ share() {
 		die "$1 belongs to user $name, who has not shared it (chmod $2 $1); $elsewhere"
 }
 
+err=$(abort_dead_mounts "$EUID") || echo "start-dfuse.sh: warning: $err" >&2
 [ $shared = 0 ] || share "$(dirname -- "$dir")" 1777
 real=$(realpath -m -- "$dir")
 listed=${real//\\/\\134}

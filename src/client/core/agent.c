@@ -6,6 +6,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -295,7 +296,7 @@ agent_try_credential(const char *system, Mgmt__Credential **ret_cred)
 
 /* --- holds --- */
 
-static void (*hold_watcher)(const void *hold, int fd);
+static bool (*hold_watcher)(const void *hold, int fd);
 static _Atomic bool hold_missed;
 
 bool
@@ -305,7 +306,7 @@ dc_holds_missed(void)
 }
 
 void
-dc_holds_watch(void (*fn)(const void *hold, int fd))
+dc_holds_watch(bool (*fn)(const void *hold, int fd))
 {
 	hold_watcher = fn;
 }
@@ -328,11 +329,24 @@ hold_map(const Agent__Response *rep, int fd, struct hold *hold)
 		uuid_copy(hold->node, msg->node.data);
 		hold->doubts = map;
 		hold->number = msg->number <= HOLD_NUMBER_MAX ? msg->number : 0;
-		if (hold_watcher != NULL)
-			hold_watcher(map, fd);
 	}
 	agent__hold__free_unpacked(msg, NULL);
 	return err;
+}
+
+/* Replace the mapping by one that keeps no lock. Only the agent can open the file again. */
+static void
+hold_map_unlocked(const char *path, const Agent__Request *req, const struct hold *hold)
+{
+	CLEANUP(close_fdp)
+	int fd = -1;
+	Agent__Response *rep = NULL;
+
+	if (agent_exchange(path, req, TRY_TIMEOUT_MS, &fd, &rep) == 0 && fd >= 0 &&
+	    fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK}) == 0)
+		(void)mmap((void *)hold->doubts, sizeof(struct hold_file), PROT_READ,
+			   MAP_SHARED | MAP_FIXED, fd, 0);
+	agent__response__free_unpacked(rep, NULL);
 }
 
 static void
@@ -353,6 +367,9 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 	err = agent_exchange(path, &req, only_try ? TRY_TIMEOUT_MS : HOLD_TIMEOUT_MS, &fd, &rep);
 	if (err == 0 && rep->status == 0)
 		err = hold_map(rep, fd, hold);
+	if (err == 0 && rep->status == 0 && hold_watcher != NULL &&
+	    hold_watcher((const void *)hold->doubts, fd))
+		hold_map_unlocked(path, &req, hold);
 	if (err != 0 && !only_try)
 		hold_missed = true;
 	if (!only_try && (err != 0 || rep->status != 0))

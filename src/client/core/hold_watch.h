@@ -7,8 +7,9 @@
 #include <daos_types.h>
 
 /* Have fn called with the descriptor of each new hold, and with -1 when that hold ends. A copy of
- * the descriptor keeps the hold. Call it before daos_init(). Any thread may run fn. */
-__attribute__((visibility("default"))) void dc_holds_watch(void (*fn)(const void *hold, int fd));
+ * the descriptor keeps the hold, and if fn returns true, nothing else does. Call it before
+ * daos_init(). Any thread may run fn. */
+__attribute__((visibility("default"))) void dc_holds_watch(bool (*fn)(const void *hold, int fd));
 /* Return the hold of a session of this process, as fn has got it; or NULL. */
 __attribute__((visibility("default"))) const void *dc_session_hold(daos_handle_t coh,
 								   uint64_t token);

@@ -482,7 +482,7 @@ struct dfuse {
 	_Atomic uint32_t loss_nr;                       /* how often delayed changes were lost */
 	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
-	struct notifier notifier, range_notifier;
+	struct notifier notifier, relay, range_notifier;
 	/* For call_in_thread(). They are separate, because one stalled writer can occupy all that
 	 * wait for the lock of its inode, and may need any of the others. */
 	struct notifier call_threads, inode_lock_threads, stat_threads, flush_thread;
@@ -715,8 +715,9 @@ void job_wake(const void *key);
  * for that key. */
 void *job_worker(void);
 void job_kick(void *worker);
-/* Give such a thread its own table of descriptors, which has only those for job_kick(). */
-void descriptors_unshare(const struct dfuse *d);
+/* Give such a thread its own table of descriptors, which has only those for job_kick() and the nr
+ * further ones. False: it still shares the table. */
+bool descriptors_unshare(const struct dfuse *d, const int *further, uint32_t nr);
 /* Return the index of the running job's thread. */
 uint32_t job_thread_idx(void);
 /* Return the node in the header of the running request. It is valid until the answer. */

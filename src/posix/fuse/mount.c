@@ -161,6 +161,8 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 	if (d->leaving == LEAVING_NOW && !state_get()->ending)
 		replace_finish(d);
 	keeper_appoint(0);
+	if (notifies)
+		notifier_dismiss(d);
 	if (d->conf.role == ROLE_FIRST)
 		fuse_session_unmount(d->session);
 	else

@@ -88,9 +88,25 @@ victim_add(struct node *n, void *arg)
 /* An older kernel can only drop names that may be in use, which would detach the mounts below a
  * directory. */
 static void
-nodes_prune(struct dfuse *d, size_t node_nr)
+victims_send(struct dfuse *d, void *arg)
 {
 	const char *kernel = getenv("DAOS_TEST_KERNEL");
+	const struct victims *v = arg;
+
+	if ((kernel == NULL || kernel[0] == '\0') &&
+	    device_send(0, NOTIFY_PRUNE, &v->prune,
+			sizeof(v->prune) - (VICTIM_MAX - v->prune.nr) * sizeof(uint64_t)))
+		return;
+	for (uint32_t i = 0; i < v->prune.nr; i++)
+		if (v->places[i].dir != 0)
+			fuse_lowlevel_notify_inval_entry(d->session, v->places[i].dir,
+							 v->places[i].name,
+							 strlen(v->places[i].name));
+}
+
+static void
+nodes_prune(struct dfuse *d, size_t node_nr)
+{
 	struct victims *v = calloc(1, sizeof(*v));
 
 	if (v == NULL)
@@ -98,14 +114,7 @@ nodes_prune(struct dfuse *d, size_t node_nr)
 	v->seen_nr = pressure.round++;
 	v->step = MAX(node_nr / VICTIM_MAX, 2);
 	nodes_visit(d, victim_add, v);
-	if ((kernel != NULL && kernel[0] != '\0') ||
-	    !device_send(0, NOTIFY_PRUNE, &v->prune,
-			 sizeof(v->prune) - (VICTIM_MAX - v->prune.nr) * sizeof(uint64_t)))
-		for (uint32_t i = 0; i < v->prune.nr; i++)
-			if (v->places[i].dir != 0)
-				fuse_lowlevel_notify_inval_entry(d->session, v->places[i].dir,
-								 v->places[i].name,
-								 strlen(v->places[i].name));
+	notify_relay(d, victims_send, v);
 	free(v);
 }
 

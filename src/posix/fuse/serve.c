@@ -453,20 +453,35 @@ job_kick(void *worker)
 	worker_kick(worker);
 }
 
-void
-descriptors_unshare(const struct dfuse *d)
+/* Return the lowest descriptor from `from` on that has to stay, or UINT32_MAX. */
+static uint32_t
+descriptor_next(const struct server *s, const int *further, uint32_t nr, uint32_t from)
+{
+	uint32_t next = UINT32_MAX;
+
+	for (uint32_t i = 0; i < s->worker_nr + nr; i++) {
+		const uint32_t fd = i < nr ? further[i] : s->workers[i - nr].event_fd;
+
+		if (fd >= from)
+			next = MIN(next, fd);
+	}
+	return next;
+}
+
+bool
+descriptors_unshare(const struct dfuse *d, const int *further, uint32_t nr)
 {
 #ifdef SYS_close_range
 	enum { UNSHARE = 2 };
-	const struct server *s = d->server;
 
 	for (uint32_t from = 0, kept = 0; kept != UINT32_MAX; from = kept + 1) {
-		kept = UINT32_MAX;
-		for (const struct worker *w = s->workers; w < s->workers + s->worker_nr; w++)
-			if ((uint32_t)w->event_fd >= from)
-				kept = MIN(kept, (uint32_t)w->event_fd);
-		syscall(SYS_close_range, from, kept - 1, UNSHARE);
+		kept = descriptor_next(d->server, further, nr, from);
+		if (kept > from && syscall(SYS_close_range, from, kept - 1, UNSHARE) != 0)
+			return false;
 	}
+	return true;
+#else
+	return false;
 #endif
 }
 

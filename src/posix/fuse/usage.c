@@ -54,9 +54,9 @@ evict(struct dfuse *d, struct notice *notice)
 	char name[DFS_MAX_NAME + 1];
 	fuse_ino_t dir = node_parent_id(n, name);
 
-	fuse_lowlevel_notify_inval_inode(d->session, node_id(n), 0, 0);
+	pages_invalidate(d, node_id(n));
 	if (dir != 0)
-		fuse_lowlevel_notify_inval_entry(d->session, dir, name, strlen(name));
+		name_invalidate(d, dir, name);
 	usage_reply(d, notice->req, 0, ((struct eviction *)notice)->size, false);
 }
 

@@ -382,7 +382,7 @@ pages_drop(struct dfuse *d, struct notice *notice)
 	node_lock(n);
 	io_nr = n->opened->bypass.page_io_nr;
 	node_unlock(n);
-	rc = fuse_lowlevel_notify_inval_inode(d->session, node_id(n), 0, 0);
+	rc = pages_invalidate(d, node_id(n));
 	node_lock(n);
 	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr)
 		n->paged = false;

@@ -163,12 +163,11 @@ dropping_send(struct dfuse *d, struct notice *notice)
 	const struct dropping *drop = (struct dropping *)notice;
 	const uint64_t ino = node_ino(drop->dir);
 	bool in_use;
-	int rc = -EBUSY;
+	int rc = EBUSY;
 
 	if (!name_is_known(drop->dir, drop->name, &in_use) || !in_use)
-		rc = fuse_lowlevel_notify_inval_entry(d->session, node_id(drop->dir), drop->name,
-						      strlen(drop->name));
-	if (rc == 0 || rc == -ENOENT)
+		rc = name_invalidate(d, node_id(drop->dir), drop->name);
+	if (rc == 0 || rc == ENOENT)
 		fuse_reply_buf(notice->req, (const char *)&ino, sizeof(ino));
 	else
 		fuse_reply_err(notice->req, EBUSY);
@@ -349,8 +348,7 @@ name_prune(struct dfuse *d, const struct dfs_gone_name *g)
 		node_forget(n, 1);
 	if (is_old && name_is_known(dir, g->name, &in_use) && !in_use &&
 	    !il_kernel_keeps(d->bypass.names, shared_key_of(g->dir, g->name)))
-		fuse_lowlevel_notify_inval_entry(d->session, node_id(dir), g->name,
-						 strlen(g->name));
+		name_invalidate(d, node_id(dir), g->name);
 	if (dir != NULL)
 		node_forget(dir, 1);
 }

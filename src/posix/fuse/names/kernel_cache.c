@@ -561,15 +561,23 @@ struct expiry {
 };
 
 static void
-names_expire(struct dfuse *d, struct notice *notice)
+expiries_send(struct dfuse *d, void *arg)
 {
-	struct list *pos, *names = &((struct expiry *)notice)->names;
+	const struct list *pos, *names = arg;
 
 	list_for_each (pos, names) {
-		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
+		const struct cache_entry *k = list_entry(pos, const struct cache_entry, link);
 
 		name_expire(d, k->id, k->name);
 	}
+}
+
+static void
+names_expire(struct dfuse *d, struct notice *notice)
+{
+	struct list *names = &((struct expiry *)notice)->names;
+
+	notify_relay(d, expiries_send, names);
 	copies_free(names);
 }
 

@@ -3,18 +3,30 @@
  *
  * Such a notification waits for the lock of a directory or a page, and the holder of that lock may
  * be waiting for dfuse. A thread that serves no requests therefore sends them.
+ *
+ * In most kernels not even SIGKILL ends that wait, and the thread keeps its descriptors meanwhile.
+ * It therefore has a table of its own, with a clone of the device. The death of dfuse then closes
+ * the device itself, which fails the requests that dfuse has read. If the thread waits for one that
+ * nobody has read, only an abort of the connection ends it; see abort_dead_mounts in
+ * mount-points.sh.
  */
+#include <fcntl.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/param.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include "base/os/compat.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum { STOP_POLL_NS = 250000 };
 enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */
@@ -44,12 +56,43 @@ notifiers_halt(void)
 	return sending_nr > 0;
 }
 
+/* Without a clone, as in a container that lacks /dev/fuse, the thread keeps the device itself. Its
+ * name and the state tell the scripts which connection it has, and who else serves that. */
+static void
+sender_separate(const struct dfuse *d)
+{
+	uint32_t device_fd = fuse_session_fd(d->session);
+	char name[32];
+	int clone_fd;
+
+	if (!descriptors_unshare(d, (int[]){(int)device_fd, state_fd()}, 2))
+		return;
+	clone_fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+	if (clone_fd >= 0 && ioctl(clone_fd, FUSE_DEV_IOC_CLONE, &device_fd) == 0)
+		dup3(clone_fd, (int)device_fd, O_CLOEXEC);
+	if (clone_fd >= 0)
+		close(clone_fd);
+	snprintf(name, sizeof(name), "notify%u", major(d->device) << 20 | minor(d->device));
+	prctl(PR_SET_NAME, name);
+}
+
+/* A thread that waits for an answer of dfuse survives SIGKILL too. If it had the device, the kernel
+ * would never end the mount. */
+static void
+thread_separate(const struct notifier *t)
+{
+	if (t->kind == NOTIFIER_SENDS)
+		sender_separate(t->d);
+	else if (t->kind == NOTIFIER_CALLS)
+		descriptors_unshare(t->d, NULL, 0);
+}
+
 static void *
 notifier_run(void *arg)
 {
 	struct notifier *t = arg;
 
-	for (;;) {
+	for (bool is_first = true;; is_first = false) {
 		struct notice *notice;
 
 		pthread_mutex_lock(&t->lock);
@@ -65,6 +108,8 @@ notifier_run(void *arg)
 		pthread_mutex_unlock(&t->lock);
 		if (notice == NULL)
 			return NULL;
+		if (is_first)
+			thread_separate(t);
 		sending_nr++;
 		while (halted)
 			pause();
@@ -95,22 +140,29 @@ thread_add(struct notifier *t)
 }
 
 static void
-notifier_init(struct dfuse *d, struct notifier *t, uint32_t thread_max)
+notifier_init(struct dfuse *d, struct notifier *t, enum notifier_kind kind, uint32_t thread_max)
 {
 	pthread_mutex_init(&t->lock, NULL);
 	pthread_cond_init(&t->cond, NULL);
 	t->d = d;
+	t->kind = kind;
 	t->last = &t->first;
 	t->thread_max = thread_max;
 }
 
 static void
-thread_stop(struct notifier *t)
+threads_dismiss(struct notifier *t)
 {
 	pthread_mutex_lock(&t->lock);
 	t->ending = true;
 	pthread_mutex_unlock(&t->lock);
 	pthread_cond_broadcast(&t->cond);
+}
+
+static void
+thread_stop(struct notifier *t)
+{
+	threads_dismiss(t);
 	while (t->thread_nr > 0)
 		pthread_join(t->threads[--t->thread_nr], NULL);
 }
@@ -120,22 +172,32 @@ notifier_start(struct dfuse *d)
 {
 	int rc;
 
-	notifier_init(d, &d->notifier, 1);
-	notifier_init(d, &d->range_notifier, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->inode_lock_threads, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->stat_threads, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->call_threads, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->flush_thread, 1);
-	rc = thread_add(&d->notifier); /* most mounts need only these two */
-	if (rc == 0 && (rc = thread_add(&d->range_notifier)) != 0)
-		thread_stop(&d->notifier);
+	notifier_init(d, &d->notifier, NOTIFIER_PREPARES, 1);
+	notifier_init(d, &d->relay, NOTIFIER_SENDS, 1);
+	notifier_init(d, &d->range_notifier, NOTIFIER_SENDS, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->inode_lock_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->stat_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->call_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->flush_thread, NOTIFIER_CALLS, 1);
+	/* Most mounts need only these three. */
+	rc = thread_add(&d->notifier) ?: thread_add(&d->relay) ?: thread_add(&d->range_notifier);
+	if (rc != 0)
+		notifier_stop(d);
 	return rc;
+}
+
+void
+notifier_dismiss(struct dfuse *d)
+{
+	threads_dismiss(&d->relay);
+	threads_dismiss(&d->range_notifier);
 }
 
 void
 notifier_stop(struct dfuse *d)
 {
 	thread_stop(&d->notifier);
+	thread_stop(&d->relay);
 	thread_stop(&d->range_notifier);
 	thread_stop(&d->call_threads);
 	thread_stop(&d->inode_lock_threads);
@@ -143,18 +205,98 @@ notifier_stop(struct dfuse *d)
 	thread_stop(&d->flush_thread);
 }
 
-static void
+/* Returns false if the threads have been dismissed, and may have ended. */
+static bool
 enqueue(struct notifier *t, struct notice *notice)
 {
+	bool is_queued;
+
 	notice->next = NULL;
-	t->d->notice_nr++;
 	pthread_mutex_lock(&t->lock);
-	*t->last = notice;
-	t->last = &notice->next;
-	if (++t->unsent_nr > t->thread_nr && t->thread_nr < t->thread_max && !t->ending)
-		thread_add(t);
+	is_queued = !t->ending;
+	if (is_queued) {
+		t->d->notice_nr++;
+		*t->last = notice;
+		t->last = &notice->next;
+		if (++t->unsent_nr > t->thread_nr && t->thread_nr < t->thread_max)
+			thread_add(t);
+	}
 	pthread_mutex_unlock(&t->lock);
 	pthread_cond_signal(&t->cond);
+	return is_queued;
+}
+
+struct relayed {
+	struct notice notice;
+	void (*send)(struct dfuse *d, void *arg);
+	void *arg;
+	sem_t *sent;
+};
+
+static void
+relayed_send(struct dfuse *d, struct notice *notice)
+{
+	const struct relayed *r = (struct relayed *)notice;
+
+	if (!d->relay.ending)
+		r->send(d, r->arg);
+	sem_post(r->sent);
+}
+
+void
+notify_relay(struct dfuse *d, void (*send)(struct dfuse *d, void *arg), void *arg)
+{
+	struct relayed *r = malloc(sizeof(*r));
+	sem_t sent;
+
+	if (r == NULL) {
+		send(d, arg);
+		return;
+	}
+	sem_init(&sent, 0, 0);
+	*r = (struct relayed){.notice.send = relayed_send, .send = send, .arg = arg, .sent = &sent};
+	if (enqueue(&d->relay, &r->notice))
+		while (sem_wait(&sent) != 0)
+			;
+	else
+		free(r);
+	sem_destroy(&sent);
+}
+
+struct invalidation {
+	fuse_ino_t id;
+	const char *name; /* in the directory id; NULL: the pages of id */
+	int rc;
+};
+
+static void
+invalidation_send(struct dfuse *d, void *arg)
+{
+	struct invalidation *v = arg;
+
+	if (v->name != NULL)
+		v->rc =
+		    -fuse_lowlevel_notify_inval_entry(d->session, v->id, v->name, strlen(v->name));
+	else
+		v->rc = -fuse_lowlevel_notify_inval_inode(d->session, v->id, 0, 0);
+}
+
+int
+name_invalidate(struct dfuse *d, fuse_ino_t dir, const char *name)
+{
+	struct invalidation v = {.id = dir, .name = name, .rc = ENOTCONN};
+
+	notify_relay(d, invalidation_send, &v);
+	return v.rc;
+}
+
+int
+pages_invalidate(struct dfuse *d, fuse_ino_t id)
+{
+	struct invalidation v = {.id = id, .rc = ENOTCONN};
+
+	notify_relay(d, invalidation_send, &v);
+	return v.rc;
 }
 
 void
@@ -196,17 +338,11 @@ notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns)
 	return enqueue_until(&d->notifier, notice, until_ns, (struct notice_wait){0});
 }
 
-/* A thread that waits for an answer of dfuse survives SIGKILL. If it had the descriptor of the
- * device, the kernel would never end the mount. */
 static void
 call_send(struct dfuse *d, struct notice *notice)
 {
-	static _Thread_local bool is_apart;
 	struct call *call = (struct call *)notice;
 
-	if (!is_apart)
-		descriptors_unshare(d);
-	is_apart = true;
 	call->fn(d, call->data);
 }
 
@@ -261,10 +397,9 @@ drop_send(struct dfuse *d, struct notice *notice)
 	const struct drop *drop = (struct drop *)notice;
 
 	if (drop->name[0] != '\0')
-		fuse_lowlevel_notify_inval_entry(d->session, drop->id, drop->name,
-						 strlen(drop->name));
+		name_invalidate(d, drop->id, drop->name);
 	else
-		fuse_lowlevel_notify_inval_inode(d->session, drop->id, 0, 0);
+		pages_invalidate(d, drop->id);
 	if (notice->req != NULL)
 		fuse_reply_err(notice->req, 0);
 }
@@ -310,7 +445,8 @@ flush_send(struct dfuse *d, struct notice *notice)
 {
 	const struct flush *flush = (struct flush *)notice;
 
-	fuse_lowlevel_notify_inval_inode(d->session, flush->id, flush->off, flush->len);
+	if (!d->range_notifier.ending)
+		fuse_lowlevel_notify_inval_inode(d->session, flush->id, flush->off, flush->len);
 }
 
 /* FUSE raises a size only to store bytes up to it. It raises the size first, so the store of a byte
@@ -326,7 +462,7 @@ size_send(struct dfuse *d, struct notice *notice)
 	       .store = {.nodeid = flush->id, .offset = flush->off, .size = 1}};
 	const struct iovec iov[] = {{&m, sizeof(m)}, {NULL, 1}};
 
-	if (writev(fuse_session_fd(d->session), iov, 2) < 0)
+	if (d->range_notifier.ending || writev(fuse_session_fd(d->session), iov, 2) < 0)
 		return;
 }
 

@@ -19,18 +19,28 @@ struct notice {
 
 enum { NOTIFIER_THREADS_MAX = 32 };
 
+enum notifier_kind {
+	NOTIFIER_PREPARES, /* shares dfuse's descriptors, and so leaves the sending to the relay */
+	NOTIFIER_SENDS,    /* has only a clone of the device, through which no answer can go */
+	NOTIFIER_CALLS,    /* has no device */
+};
+
 /* It starts another thread when all are busy. With one thread it keeps the order. */
 struct notifier {
 	struct dfuse *d;
+	enum notifier_kind kind;
 	pthread_t threads[NOTIFIER_THREADS_MAX];
 	uint32_t thread_nr, thread_max, unsent_nr;
 	pthread_mutex_t lock;
 	pthread_cond_t cond;
 	struct notice *first, **last;
-	bool ending;
+	_Atomic bool ending;
 };
 
 int notifier_start(struct dfuse *d);
+/* Send no further notification. Call before the unmount, which has to close the device's clones
+ * too. */
+void notifier_dismiss(struct dfuse *d);
 /* Stop the threads that send notifications. Call after the unmount, which ends a notification that
  * waits. */
 void notifier_stop(struct dfuse *d);
@@ -48,7 +58,13 @@ bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
  */
 int call_in_thread(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
 		   size_t bytes, uint64_t until_ns);
-/* For send(): make the kernel look the name up again before it uses it. */
+/* For the send() of a notice: run a function that only writes notifications, and wait for it. It
+ * does not run once the mount is ending. */
+void notify_relay(struct dfuse *d, void (*send)(struct dfuse *d, void *arg), void *arg);
+/* The same for one notification: drop a name, or all pages and the attributes of a node. */
+int name_invalidate(struct dfuse *d, fuse_ino_t dir, const char *name);
+int pages_invalidate(struct dfuse *d, fuse_ino_t id);
+/* Under notify_relay(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
 void notify_pages(struct node *n, fuse_req_t req);

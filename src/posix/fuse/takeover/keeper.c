@@ -274,6 +274,7 @@ keeper_fork(const struct dfuse_conf *conf)
 		setsid();
 		dup2(STDOUT_FILENO, STDERR_FILENO);
 	}
+	holds_map();
 	descriptors_limit(true);
 	keep(parent, conf->hard);
 	_exit(1);

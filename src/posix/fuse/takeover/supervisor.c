@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -109,9 +110,13 @@ others_await(void)
 
 /* --- holds --- */
 
-static void
+/* Only a descriptor keeps the hold of a session. A mapping would last as long as a thread that
+ * survives SIGKILL (names/notify.c), and the locks of killed programs with it. */
+static bool
 hold_note(const void *hold, int fd)
 {
+	bool is_only_keeper = false;
+
 	pthread_mutex_lock(&holds.lock);
 	if (fd < 0) {
 		for (uint32_t i = 0; i < holds.nr; i++) {
@@ -122,10 +127,20 @@ hold_note(const void *hold, int fd)
 		}
 	} else if (holds.nr < HOLD_MAX && (fd = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0) {
 		holds.v[holds.nr++] = (struct kept_hold){hold, fd, !holds.sessions_begun};
+		is_only_keeper = holds.sessions_begun;
 	} else {
 		holds.incomplete = true;
 	}
 	pthread_mutex_unlock(&holds.lock);
+	return is_only_keeper;
+}
+
+void
+holds_map(void)
+{
+	for (uint32_t i = 0; i < holds.nr; i++)
+		if (!holds.v[i].lasting)
+			(void)mmap(NULL, 1, PROT_NONE, MAP_SHARED, holds.v[i].fd, 0);
 }
 
 int

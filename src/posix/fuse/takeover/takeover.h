@@ -103,6 +103,8 @@ bool is_supervised(void);
 void supervision_begin(void);
 /* Return a new descriptor of a hold (client/core/hold_watch.h), or -1. */
 int hold_dup(const void *hold);
+/* In a child: keep all holds without their descriptors, until exec. */
+void holds_map(void);
 /* Note that later holds must end with this process, as the keeper lacks them too. */
 void supervision_sessions_begin(void);
 /* Get the supervisor's order, and become the successor if it sends a mount. Returns 0 to make a
