@@ -635,8 +635,10 @@ request_run(struct job *job)
 	if (d->conf.multi_user)
 		request_charge(job->in, job->charged_uid);
 	charge_to_job(d->uid, job->charged_uid, job->in->pid);
-	if (refusal != 0)
-		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
+	if (refusal == REPEAT_DONE)
+		reply_raw(job->in, 0);
+	else if (refusal != 0)
+		reply_raw(job->in, job->given_up ? EINTR : repeat_error(job->in, refusal));
 	else
 		fuse_session_process_buf(d->session, &buf);
 	writeback_arrived();
@@ -933,6 +935,7 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 
 	if (job->given_up)
 		return EINTR;
+	err = repeat_error(job->in, err);
 	if (job->in->nodeid == 0 || is_by_handle(job->in) ||
 	    (job->admission.session == 0 && err != EINVAL && err != EIO))
 		return err;

@@ -4,6 +4,7 @@
 
 default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump
+full_tests takeover_hidden_effects
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
@@ -223,6 +224,30 @@ takeover_late() { # another node makes the same change as the dying dfuse, whose
 	agent_returns() { rm no_session; } # no successor takes over without its holds
 	dies_in same-bytes append_fails agent_returns
 	deliver
+	unmount "$m"
+}
+
+takeover_hidden_effects() { # another node changes the name again before the call is repeated
+	local other=$work/hidden.other
+	succeeds_or_gives_eio() { "$@" 2>said || grep 'Input/output error' said; }
+	renames() { succeeds_or_gives_eio python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$m/source" "$m/name"; }
+	makes_symlink() { succeeds_or_gives_eio ln -sT the-contents "$m/name"; }
+	other_replaces() { deliver && stat "$other/name" && echo other >"$other/new" && mv "$other/new" "$other/name"; }
+	gcc -Wall -Werror -shared -fPIC -o dying.so "$root/tests/cluster/programs/dying.c"
+	DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at hidden --disable-caching
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont hidden --disable-caching
+	for call in renames makes_symlink; do
+		# The first round makes the targets know the capability.
+		echo the-contents >"$other/source"
+		"$call"
+		rm -f "$other"/*
+		echo the-contents >"$other/source"
+		dies_in the-contents "$call" other_replaces
+		[ "$(cat "$m/name")" = other ]
+		rm "$other"/*
+	done
+	unmount "$other"
 	unmount "$m"
 }
 

@@ -49,15 +49,45 @@ outcome_get(const struct volume *vol)
 	return EIO;
 }
 
-/* The request is carried out from its beginning, unless rc says otherwise. */
+/* The request is carried out from its beginning, unless rc says otherwise. The receipt keeps the
+ * updates that a predecessor may have made, for repeat_error(). */
 static int
 tracking_begin(int rc)
 {
-	if (rc == 0) {
-		dc_receipt_clear(&request_intent()->receipt);
-		dc_receipt_track(true);
-	}
-	return rc;
+	struct dc_receipt *receipt = &request_intent()->receipt;
+
+	if (rc != 0)
+		return rc;
+	if (!request_is_repeated() ||
+	    dc_receipt_outcome(request_node()->vol->coh, receipt) == -DER_NONEXIST)
+		dc_receipt_clear(receipt);
+	dc_receipt_track(true);
+	return 0;
+}
+
+static bool
+has_updates(const struct dc_receipt *receipt)
+{
+	bool has = receipt->executed || receipt->overflowed;
+
+	for (int i = 0; i < RECEIPT_UPDATE_MAX; i++)
+		has |= receipt->updates[i].seq != 0;
+	return has;
+}
+
+/* Another node may have hidden the effect of the first attempt, by a change of the same name. */
+int
+repeat_error(const struct fuse_in_header *in, int err)
+{
+	const bool is_about_names = err == ENOENT || err == EEXIST || err == ENODATA ||
+				    err == ENOTEMPTY || err == ENOTDIR || err == EISDIR ||
+				    err == ESTALE;
+
+	if (!is_about_names || !request_is_repeated() || request_effect(in) == CHANGES_NOTHING)
+		return err;
+	if (has_updates(&request_intent()->receipt))
+		return EIO;
+	return request_node() != NULL && request_node()->vol->cache.delays_all ? EIO : err;
 }
 
 /* --- removing and renaming --- */
@@ -79,7 +109,8 @@ leaving_note(struct node *dir, const char *name)
 		intent_note(intent);
 }
 
-/* to is NULL for a removal. A rename has failed if another node has taken the file elsewhere. */
+/* to is NULL for a removal. If the file has neither name, the update in the receipt may only have
+ * prepared the rename, and another node may have taken the file first. */
 static int
 leaving_admit(struct node *dir, const char *name, struct node *to, const char *new_name)
 {
@@ -104,7 +135,7 @@ leaving_admit(struct node *dir, const char *name, struct node *to, const char *n
 		return rc;
 	}
 	if (to != NULL && ((rc = name_oid(to, new_name, &oid)) != 0 || !same_oid(oid, intent->oid)))
-		return rc != 0 ? rc : ENOENT;
+		return rc ?: EIO;
 	if (to != NULL)
 		node_name_drop(to, new_name);
 	n = node_by_oid(dir->vol, intent->oid);
@@ -241,6 +272,7 @@ create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t 
 	struct stat st;
 
 	if (rc == ENOENT) {
+		tracking_begin(0);
 		what->chosen_oid = &request_intent()->oid;
 		return dfs_create_as(dir->vol->dfs, dir->obj, name, what, ret_obj, &st);
 	}

@@ -60,6 +60,9 @@ enum { REPEAT_DONE = -1 };
 /* Check whether a predecessor has served the request. Returns 0 to serve it, its error, or
  * REPEAT_DONE if it only lacks its empty answer. */
 int repeat_admit(struct dfuse *d, const struct fuse_in_header *in);
+/* Return the error for a request that has failed with err. It is EIO if a predecessor may have
+ * carried the request out, so that err would only say that nothing is left to do. */
+int repeat_error(const struct fuse_in_header *in, int err);
 /* Let a successor fence the changes of a request whose opcode does not show that it makes any. */
 int repeat_admit_change(struct dfuse *d);
 /* These make their change unless a predecessor has. */
