@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_cuts_nothing
-default_tests truncation_ends_split_write
+default_tests truncation_ends_split_write refusal_is_remembered
 full_tests split_calls_of_unknown_callers split_calls_outlast_crashes passed_mount_seeks_to_the_end
 full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
@@ -60,6 +60,16 @@ mount_passed() { # mount_passed NAME [OPTION...]: as Apptainer does it; sets $pi
 		dfuse --pool tank --cont "${container:-home}" /dev/fd/7 -f "${@:2}" &
 	} 7<>/dev/fuse
 	pid=$!
+}
+
+refusal_is_remembered() { # for the rest of a minute
+	local i began=$SECONDS
+	: >refusals
+	REFUSALS=$work/refusals mount_untraced refused
+	for i in $(seq 50); do echo "$i" >>refused/log; done
+	[ -s refusals ]
+	[ "$(wc -l <refusals)" -le $((2 + (SECONDS - began) / 60)) ]
+	mount_end refused
 }
 
 unappended_writes_keep_their_offset() {

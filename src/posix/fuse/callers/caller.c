@@ -114,20 +114,27 @@ caller_in_group(fuse_req_t req, gid_t gid)
 
 enum { TEXT_BYTES = 512 };
 
+/* Returns whether the file could be opened. *ret_err gets the error of that or of the read. */
 static bool
-proc_read(pid_t tid, const char *name, char text[TEXT_BYTES])
+proc_read_noting(pid_t tid, const char *name, char text[TEXT_BYTES], int *ret_err)
 {
 	ssize_t len;
 	int fd;
 
 	snprintf(text, TEXT_BYTES, "/proc/%d/%s", tid, name);
 	fd = open(text, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	len = read(fd, text, TEXT_BYTES - 1);
-	close(fd);
+	len = fd >= 0 ? read(fd, text, TEXT_BYTES - 1) : -1;
+	*ret_err = len < 0 ? errno : 0;
+	if (fd >= 0)
+		close(fd);
 	text[len > 0 ? len : 0] = '\0';
-	return true;
+	return fd >= 0;
+}
+
+static bool
+proc_read(pid_t tid, const char *name, char text[TEXT_BYTES])
+{
+	return proc_read_noting(tid, name, text, &(int){0});
 }
 
 bool
@@ -282,7 +289,24 @@ caller_inodes(pid_t pid, const uint64_t **ret_inos)
 	return list->nr;
 }
 
-/* Only those who may trace a thread see its system call. */
+/* Only those who may trace a thread see its system call. The kernel logs each refusal as an attempt
+ * to attach, so one counts for the rest of that minute. By then the id may be another thread's. */
+static bool
+syscall_read(pid_t tid, char text[TEXT_BYTES])
+{
+	static _Atomic uint64_t refusals[THREAD_SLOT_NR];
+	_Atomic uint64_t *slot = &refusals[(uint32_t)tid % THREAD_SLOT_NR];
+	const uint64_t refusal = (uint64_t)tid << 32 | (uint32_t)(dfuse_now_ns() / SECOND_NS / 60);
+	int err;
+
+	if (tid == 0 || *slot == refusal)
+		return false;
+	proc_read_noting(tid, "syscall", text, &err);
+	if (err == EPERM || err == EACCES)
+		*slot = refusal;
+	return err == 0;
+}
+
 long
 caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 {
@@ -290,7 +314,7 @@ caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 	long number;
 
 	/* A worker of io_uring has no stack or program counter, and shows its creator's call. */
-	if (!proc_read(tid, "syscall", text) || strstr(text, " 0x0 0x0\n") != NULL)
+	if (!syscall_read(tid, text) || strstr(text, " 0x0 0x0\n") != NULL)
 		return SYSCALL_UNKNOWN;
 	if (sscanf(text, "%ld %lx %lx %lx %lx %lx %lx", &number, &ret_args[0], &ret_args[1],
 		   &ret_args[2], &ret_args[3], &ret_args[4], &ret_args[5]) == 1 + SYSCALL_ARG_NR)
