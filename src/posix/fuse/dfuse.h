@@ -290,6 +290,7 @@ struct opened {
 	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct split_call call;
+	struct sorted_names *sorted_names; /* of a directory: the newest copy in use, or NULL */
 	struct bypass_file bypass;
 	struct dfs_ahead *ahead; /* it ends with the last handle */
 	uint64_t emptied_ns;     /* when an open last made the kernel drop the pages */

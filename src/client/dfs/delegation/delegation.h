@@ -93,7 +93,8 @@ struct listed_name {
 };
 struct dfs_listing {
 	uint64_t began_ns;
-	uint32_t nr, next;
+	uint64_t change_nr; /* of its directory */
+	uint32_t nr;
 	struct listed_name v[];
 };
 

@@ -125,10 +125,12 @@ bool dfs_dir_time_cover(dfs_obj_t *dir);
 /* List a directory from the cache. NULL: the directory has to be listed by the servers. The caller
  * frees the result. */
 struct dfs_listing *dfs_listing_get(dfs_obj_t *dir);
-/* As dfs_readdir_entries(). */
-int dfs_listing_read(struct dfs_listing *listing, dfs_obj_t *dir, daos_anchor_t *anchor,
-		     uint32_t *nr, struct dirent *dirs, struct dfs_entry *entries,
-		     dfs_obj_t **objs);
+/* Would a new one have the same entries? This makes no request. */
+bool dfs_listing_is_current(const struct dfs_listing *listing, dfs_obj_t *dir);
+/* As dfs_readdir_entries(), from the entry at *idx on. Threads may share the listing. */
+int dfs_listing_read(const struct dfs_listing *listing, uint32_t *idx, dfs_obj_t *dir,
+		     daos_anchor_t *anchor, uint32_t *nr, struct dirent *dirs,
+		     struct dfs_entry *entries, dfs_obj_t **objs);
 
 #pragma GCC visibility pop
 

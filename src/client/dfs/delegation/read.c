@@ -388,7 +388,7 @@ listing_make(const struct cached *c)
 	l = malloc(bytes);
 	if (l == NULL)
 		return NULL;
-	*l = (struct dfs_listing){.began_ns = mono_ns()};
+	*l = (struct dfs_listing){.began_ns = mono_ns(), .change_nr = c->change_nr};
 	names = (char *)l + head;
 	list_for_each (pos, &c->items) {
 		const struct item *item = list_entry(pos, const struct item, link);
@@ -422,6 +422,20 @@ dfs_listing_get(dfs_obj_t *dir)
 		c->listed = true;
 	object_unlock(r, dir->oid);
 	return l;
+}
+
+bool
+dfs_listing_is_current(const struct dfs_listing *listing, dfs_obj_t *dir)
+{
+	struct delegs *r = dir->dfs->delegs;
+	const struct cached *c;
+	bool is_current;
+
+	object_lock(r, dir->oid);
+	c = whole_find(r, dir->inode);
+	is_current = c != NULL && c->change_nr == listing->change_nr;
+	object_unlock(r, dir->oid);
+	return is_current;
 }
 
 uint64_t

@@ -284,10 +284,10 @@ dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t 
 }
 
 int
-dfs_listing_read(struct dfs_listing *listing, dfs_obj_t *dir, daos_anchor_t *anchor, uint32_t *nr,
+dfs_listing_read(const struct dfs_listing *listing, uint32_t *idx, dfs_obj_t *dir, daos_anchor_t *anchor, uint32_t *nr,
 		 struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs)
 {
-	const struct listed_name *v = listing->v + listing->next;
+	const struct listed_name *v = listing->v + *idx;
 	struct listed l = {.dir = dir,
 			   .dirs = dirs,
 			   .entries = entries,
@@ -295,13 +295,13 @@ dfs_listing_read(struct dfs_listing *listing, dfs_obj_t *dir, daos_anchor_t *anc
 			   .began_ns = listing->began_ns};
 	int rc;
 
-	*nr = min(*nr, listing->nr - listing->next);
+	*nr = min(*nr, listing->nr - *idx);
 	for (uint32_t i = 0; i < *nr; i++) {
 		entries[i] = v[i].e;
 		dirent_fill(&dirs[i], v[i].name, strlen(v[i].name), &v[i].e);
 	}
 	rc = objs != NULL ? listed_open_all(&l, *nr) : 0;
-	if (rc == 0 && (listing->next += *nr) == listing->nr)
+	if (rc == 0 && (*idx += *nr) == listing->nr)
 		anchor->da_type = DAOS_ANCHOR_TYPE_EOF;
 	return rc;
 }

@@ -1,18 +1,19 @@
 /*
  * Listing directories. The kernel's offset is DOT_NR plus the position from which to go on
  * (client/dfs/export), so it is valid in every open of the directory on every node. An open
- * directory keeps the names that it has listed, because the kernel often goes back a little. Offset
+ * directory keeps the names of its last answers, because the kernel often goes back a little. Offset
  * 0 begins anew (rewinddir). The kernel sends one request at a time for an open directory.
  */
-#include <malloc.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "posix/fuse/ops/sorted_names.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
-enum { PAGE_NR = 128, DOT_NR = 2, TRIM_BYTES = 1 << 20 };
+enum { PAGE_NR = 128, DOT_NR = 2, FORGET_BYTES = 16 << 10 };
 
 struct name {
 	uint64_t ino, position;
@@ -25,8 +26,8 @@ struct name {
 struct listing {
 	struct node *dir;
 	daos_anchor_t anchor;
-	struct dfs_listing *cached; /* NULL: the servers list it */
-	uint64_t cached_ns;
+	struct sorted_names *cached; /* NULL: the servers list it */
+	uint32_t cached_idx;
 	char *names; /* struct name, one after the other */
 	size_t used, room;
 	uint64_t from, to; /* it has the names of these positions, without the last */
@@ -63,11 +64,9 @@ static void
 listing_free(struct listing *l)
 {
 	page_drop(l);
+	sorted_names_put(l->dir, l->cached);
 	node_close(l->dir);
-	free(l->cached);
 	free(l->names);
-	if (l->room > TRIM_BYTES)
-		malloc_trim(0);
 	free(l);
 }
 
@@ -162,16 +161,16 @@ page_read(struct listing *l, bool plus)
 	page_drop(l);
 	l->asked_ns = dfuse_now_ns();
 	if (l->used == 0) {
-		free(l->cached);
-		l->cached_ns = l->asked_ns;
-		l->cached = l->from == 0 ? dfs_listing_sorted(l->dir->obj) : NULL;
+		sorted_names_put(l->dir, l->cached);
+		l->cached = l->from == 0 ? sorted_names_get(l->dir) : NULL;
+		l->cached_idx = 0;
 	}
 	if (l->cached != NULL)
-		l->asked_ns = l->cached_ns;
+		l->asked_ns = l->cached->asked_ns;
 	if (plus && others_may_write(l->dir->vol)) /* else the kernel could not keep the entries */
 		plus = dfs_name_trust(l->dir->obj, NULL, l->dir->obj->oid, &(struct dfs_trust){0});
 	if (page != NULL && l->cached != NULL)
-		rc = dfs_listing_read(l->cached, l->dir->obj, &l->anchor, &nr, page->dirs,
+		rc = dfs_listing_read(l->cached->listing, &l->cached_idx, l->dir->obj, &l->anchor, &nr, page->dirs,
 				      page->entries, plus ? l->objs : NULL);
 	else if (page != NULL)
 		rc = dfs_readdir_entries(l->dir->vol->dfs, l->dir->obj, &l->anchor, &nr, page->dirs,
@@ -181,6 +180,9 @@ page_read(struct listing *l, bool plus)
 	if (rc != 0) {
 		l->anchor = begin;
 		page_drop(l);
+	} else if (daos_anchor_is_eof(&l->anchor)) {
+		sorted_names_put(l->dir, l->cached);
+		l->cached = NULL;
 	}
 	free(page);
 	return rc;
@@ -259,6 +261,21 @@ entry_add(fuse_req_t req, struct listing *l, off_t off, bool plus, char *buf, si
 	return fuse_add_direntry_plus(req, buf, room, text, &e, after);
 }
 
+/* Forget the names before the last answer. */
+static void
+names_forget(struct listing *l)
+{
+	const size_t bytes = l->reply_off;
+
+	if (bytes < FORGET_BYTES || bytes >= l->used)
+		return;
+	l->from = name_at(l, bytes)->position;
+	l->used -= bytes;
+	memmove(l->names, l->names + bytes, l->used);
+	l->page_off -= MIN(l->page_off, bytes);
+	l->reply_off = 0;
+}
+
 /* Returns the cursor of the first name at or after the kernel's offset, which may be anything. */
 static off_t
 listing_seek(struct listing *l, off_t off)
@@ -274,8 +291,10 @@ listing_seek(struct listing *l, off_t off)
 	}
 	if (off < DOT_NR)
 		return off;
-	if (l->reply_off < l->used && name_at(l, l->reply_off)->position < position)
+	if (l->reply_off < l->used && name_at(l, l->reply_off)->position < position) {
+		names_forget(l);
 		at = l->reply_off;
+	}
 	while (at < l->used && name_at(l, at)->position < position)
 		at += name_at(l, at)->bytes;
 	l->reply_off = at;
