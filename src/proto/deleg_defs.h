@@ -42,6 +42,8 @@ enum deleg_op {
 	DELEG_HEARD, /* the holder has followed the changes up to a number, or that take */
 	DELEG_MARK,  /* to a file's object: refuse changes without NOTE_TELLS for one write lease */
 	DELEG_TAKE,  /* as TELL, before a load: have the others give up their exclusive pages */
+	/* From level 11 on: */
+	DELEG_RANGES, /* the holder of a page delegation needs to hear only of these ranges */
 	DELEG_OP_NR,
 };
 
@@ -88,9 +90,9 @@ enum deleg_rep_flags {
 	DELEG_FREED = 1 << 4, /* OPEN: this target allowed the file to be freed, age_ms ago */
 	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
 	DELEG_SET_ID = 1 << 5,
-	DELEG_EXCLUSIVE = 1 << 5, /* TAKE: the file has exclusive pages */
+	DELEG_EXCLUSIVE = 1 << 5, /* TAKE, RANGES: the file has exclusive pages */
 	DELEG_WIDE = 1 << 6, /* GET without DELEG_UNCHANGED: the directory has further groups */
-	/* CHANGE, TELL, TAKE: another session has the file's page delegation. */
+	/* CHANGE, TELL, TAKE, RANGES: another session has the file's page delegation. */
 	DELEG_PAGED = 1 << 6,
 	DELEG_UNSURE = 1 << 7, /* FREE with DELEG_ONLY_ASK: the target may lack open delegations */
 };
@@ -147,11 +149,24 @@ struct deleg_list {
 	struct deleg_ref v[DELEG_LIST_MAX];
 };
 
+/* A list has a range in the place of an id. */
+static inline struct deleg_ref
+deleg_ref_of_range(struct deleg_range range)
+{
+	return (struct deleg_ref){.oid = {.lo = range.off, .hi = range.end}};
+}
+
+static inline struct deleg_range
+deleg_range_of_ref(struct deleg_ref ref)
+{
+	return (struct deleg_range){ref.oid.lo, ref.oid.hi};
+}
+
 struct deleg_rep {
 	uint8_t flags; /* enum deleg_rep_flags */
 	/* It changes when the target drops a delegation that the holder has not released. */
 	uint64_t era;
-	uint64_t version; /* TAKE: its number */
+	uint64_t version; /* TAKE: its number. RANGES: that of the last event */
 	/* WAIT: the recalled. CLOSE: those that a FREE was waiting for. FREE, EXECUTORS: as grants,
 	 * the client tokens of some users. */
 	struct deleg_list recalled;

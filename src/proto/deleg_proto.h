@@ -16,19 +16,20 @@ struct deleg_req {
 	uint8_t op;
 	uint8_t flags; /* enum deleg_req_flags */
 	/* GET, OPEN, CHANGE: the number of this grant. RELEASE, CLOSE: the session's delegations up
-	 * to this number go too. WAIT: the homes of the list have no later grant. */
+	 * to this number go too. WAIT: the homes of the list have no later grant. RANGES: that of
+	 * the page delegation. */
 	uint64_t grant;
 	uint64_t version; /* GET: what the holder has a copy of, or 0. CLOSE: its session */
 	/* RELEASE, CLOSE. WAIT: recalled homes, with the files that the holder keeps as grants.
 	 * FREE, EXECUTORS: as grants, the tokens of clients that no longer count. GET: further
 	 * objects to read, with the versions of the copies as grants; the reply lists those that
-	 * are granted, with their positions. */
+	 * are granted, with their positions. RANGES: see deleg_ref_of_range(). */
 	struct deleg_list delegs;
 	/* With DELEG_EXTENDED: */
 	uint64_t user, client; /* as in struct deleg_note, like tag */
 	uint64_t key;          /* the number of a file in its home, or deleg_key() of an entry */
 	/* CLOSE: also end the open delegations of so many predecessors of the user. GET: 0,
-	 * DELEG_AHEAD or DELEG_FOR_PAGES. */
+	 * DELEG_AHEAD or DELEG_FOR_PAGES. RANGES: a later list has a higher one. */
 	uint32_t tag;
 };
 

@@ -781,7 +781,11 @@ MUTANTS = [
     ("exclusive pages: a read delegation does not tell of them", "../server/object/delegation/serve.c",
      "c->rep.time_ns = pages_exclusive_files(c, r, UINT64_MAX);", "", "takes"),
     ("exclusive pages: a take does not wait for the other nodes", "../server/object/delegation/pages.c",
-     "tell->event == PAGES_TAKEN ? deleg->given : deleg->heard", "tell->event == PAGES_TAKEN ? UINT64_MAX : deleg->heard", "takes"),
+     "return f->given < tell->number &&", "return false &&", "takes"),
+    ("page delegations: a late list of ranges replaces a later one", "../server/object/delegation/pages.c",
+     " || c->m.tag <= f->list_nr)", ")", "takes"),
+    ("page delegations: a list of ranges outlasts its grant", "../server/object/delegation/pages.c",
+     "deleg->grant != c->m.grant || ", "", "takes"),
     # --- doubled requests
     ("both copies of a fetch write into the caller's memory", "../net/rpc/rpc_serve.c",
      "if (id <= peer->seen[slot])", "if (id < peer->seen[slot])", "fetched-twice"),

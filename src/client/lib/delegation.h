@@ -118,13 +118,14 @@ struct dc_deleg_call {
 	/* FREE at a home: bits in place of key; then those that are unused. TELL, TAKE: the
 	 * end. */
 	uint64_t files;
+	const struct deleg_list *ranges; /* RANGES */
 	char
 	    *machines; /* EXECUTORS: DC_MACHINES_BYTES for the names of nodes that are not silent */
 	/* The answer: */
 	uint8_t flags; /* enum deleg_rep_flags */
 	uint64_t time_ns;
 	uint32_t age_ms;
-	uint64_t number;              /* TAKE */
+	uint64_t number;              /* TAKE, RANGES */
 	struct deleg_range exclusive; /* TAKE */
 	bool sent;
 	struct dc_deleg_target target;

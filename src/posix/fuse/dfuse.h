@@ -189,8 +189,12 @@ struct coherence {
 	uint64_t grown_to, grown_ns;    /* the size after another node's change, and when asked */
 	bool growing;                   /* a job gives that to the kernel */
 	int flush_fd;                   /* of the thread of pages/flush.c, or -1 */
+	struct interest *interest;      /* see pages/interest.c; may be NULL */
 	struct exclusive {
-		struct deleg_range span; /* of the exclusive pages that the node has heard of */
+		struct range_set *stored;  /* the pages that it has made exclusive; may be NULL */
+		struct deleg_range shared; /* has none, as far as the node has heard */
+		uint64_t ahead_end;        /* of the last read-ahead */
+		struct deleg_range span;   /* of the exclusive pages that the node has heard of */
 		struct deleg_range announced; /* by itself, and surely exclusive since then */
 		bool has_rivals;              /* other nodes may have some */
 		uint64_t heard_number, taken_number; /* of the last event in the span, and take */
@@ -289,6 +293,7 @@ struct opened {
 	struct list zeroings; /* see pages/zeroing.c */
 	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
+	struct range_set *mappable; /* see pages/holes.c; may be NULL */
 	struct split_call call;
 	struct sorted_names *sorted_names; /* of a directory: the newest copy in use, or NULL */
 	struct bypass_file bypass;
@@ -344,6 +349,7 @@ struct node {
 	_Atomic bool is_truncating; /* a truncation has arrived, and is no setter of the size yet */
 	_Atomic bool paged;         /* the kernel may hold pages */
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
+	bool has_mappable; /* some were loaded while a program could map them for writing */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
 	_Atomic uint64_t named_ns; /* when the kernel was last given a name for it */

@@ -56,6 +56,19 @@ node_table_init(struct dfuse *d)
 }
 
 static void
+opened_free(struct opened *o)
+{
+	if (o == NULL)
+		return;
+	locks_free(o->locks);
+	zeroings_free(o);
+	free(o->mappable);
+	free(o->coherence.interest);
+	free(o->coherence.exclusive.stored);
+	free(o);
+}
+
+static void
 node_free(struct node *n)
 {
 	struct volume *vol = n->vol;
@@ -65,9 +78,7 @@ node_free(struct node *n)
 	free(n->dir_name);
 	if (n->obj != NULL)
 		dfs_release(n->obj);
-	if (n->opened != NULL)
-		locks_free(n->opened->locks);
-	free(n->opened);
+	opened_free(n->opened);
 	record_free(n->saved);
 	free(n);
 	volume_put(vol);
@@ -426,7 +437,7 @@ resume_locked(struct node *n, struct saved_node *s)
 	n->unlinked = s->name_hash == 0;
 	n->unread = n->obj != NULL;
 	n->paged = S_ISREG(n->mode);
-	n->unrecorded = n->paged;
+	n->unrecorded = n->has_mappable = n->paged;
 	if (n->paged)
 		n->size.most = SIZE_UNKNOWN;
 	n->size.is_inherited = true;
@@ -530,11 +541,7 @@ node_close(struct node *n)
 	if (o != NULL)
 		n->opened = NULL;
 	node_unlock(n);
-	if (o != NULL) {
-		locks_free(o->locks);
-		zeroings_free(o);
-	}
-	free(o);
+	opened_free(o);
 	node_forget(n, 1);
 }
 

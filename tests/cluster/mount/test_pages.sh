@@ -9,6 +9,7 @@ default_tests neighbours_share_a_page mappings_take_turns mappings_follow_a_writ
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
 default_tests lock_orders_other_mappings lock_gives_mappings_their_size running_program_is_protected
 default_tests lock_gives_unread_mappings_their_size open_files_cost_locks_no_request
+default_tests seek_finds_mapped_stores
 full_tests unchanged_pages_stay reader_mapping_follows uncached_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
 full_tests moved_directory_beside_renames pages_stay_after_own_change mappings_follow_a_moved_file first_msyncs_meet
@@ -24,6 +25,7 @@ pages() { python3 "$helpers/programs/pages.py" "${FUNCNAME[1]}" "$mnt" "$work/ot
 dirty_last_byte() { pages; }
 reader_mapping_follows() { pages; }
 lock_gives_size() { pages; }
+seek_finds_mapped_stores() { pages; }
 shared_last_page() { pages; }
 rewritten_under_dirty_page() { pages; }
 read_into_mapping() { pages; }

@@ -34,6 +34,25 @@ def dirty_last_byte():
         assert there.read_bytes()[-2:] == b"-+"
 
 
+def seek_finds_mapped_stores():
+    """No msync comes before cp and tar. The parts of the file that no page is near stay holes."""
+    size, off, copy = 64 << 20, 20 << 20, Path(f"{case}.copy")
+    fd = opened(here)
+    os.ftruncate(fd, size)
+    with mmap.mmap(fd, 0) as mapping:
+        mapping[off:off + 5000] = b"x" * 5000
+        mapping[-1] = 1
+        data = os.lseek(fd, 0, os.SEEK_DATA)
+        hole = os.lseek(fd, data, os.SEEK_HOLE)
+        assert off - (4 << 20) < data <= off < off + 5000 <= hole < off + (4 << 20), (data, hole)
+        assert os.lseek(fd, os.lseek(fd, hole, os.SEEK_DATA), os.SEEK_HOLE) == size
+        archive = subprocess.check_output(["tar", "-cS", "-C", here.parent, case])
+        unpacked = subprocess.check_output(["tar", "-xO"], input=archive)
+        subprocess.run(["cp", "--reflink=never", here, copy], check=True)
+        for content in unpacked, copy.read_bytes():
+            assert len(content) == size and content[off:off + 5000] == b"x" * 5000 and content[-1] == 1
+
+
 def lock_gives_size():
     libc = ctypes.CDLL(None)
     libc.mmap.restype = ctypes.c_void_p

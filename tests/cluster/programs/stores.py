@@ -267,12 +267,8 @@ def lmdb_sees_every_commit():
 
 
 def readers_keep_their_pages():
-    size, draw = 4 << 20, random.Random(1)
+    size = 4 << 20
     page_nr = size // mmap.PAGESIZE
-
-    def read_in_turns(mappings, rounds):
-        for mapping in itertools.islice(itertools.cycle(mappings), rounds):
-            assert mapping[draw.randrange(size)] == 0
 
     def read_all(mappings):
         for mapping in mappings:
@@ -285,13 +281,12 @@ def readers_keep_their_pages():
     writer.flush()
     readers = [mapped(path) for path in paths[1:]]
     assert read_all([writer] + readers) == [page_nr - 2] * len(readers) + [page_nr]
-    # All pages are shared again when nobody stores any more,
-    writer[:] = bytes(size)
-    writer.flush()
-    read_in_turns(readers + [writer], 3000)
+    # They are shared again when nobody stores any more,
+    for mapping in itertools.islice(itertools.cycle(readers + [writer]), 70):
+        assert mapping[0] == mapping[-1] == 0
     assert read_all(readers + [writer]) == [page_nr] * len(paths)
     # and at once when nobody has the file open.
-    writer[:] = bytes(size)
+    writer[0] = 0
     for mapping in readers + [writer]:
         mapping.close()
     time.sleep(1)

@@ -93,7 +93,7 @@ struct listed_name {
 };
 struct dfs_listing {
 	uint64_t began_ns;
-	uint64_t change_nr; /* of its directory */
+	uint64_t content_nr, set_nr; /* of its directory */
 	uint32_t nr;
 	struct listed_name v[];
 };

@@ -251,6 +251,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	c->version = deleg_is_part(c->oid) ? 0 : deleg->version;
 	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
+	c->ranges_nr = 0;
 	c->opened = deleg->opened;
 	c->until_ns = until_ns;
 	if ((deleg->flags & DELEG_BRIEF) == 0)

@@ -34,6 +34,12 @@ struct dfs_take {
 	bool is_shared;            /* another mount has pages of the file */
 };
 
+/* It orders the lists of ranges that a mount gives the home of a file. */
+struct dfs_ranges_turn {
+	uint64_t grant;
+	uint32_t nr;
+};
+
 struct dfs_host {
 	/* Run fn as a job that is never cancelled. It ends by itself soon after ending(). */
 	int (*start)(void *host, void (*fn)(void *arg), void *arg);
@@ -115,6 +121,16 @@ bool dfs_watch_is_possible(dfs_obj_t *obj);
 /* Before a load: have the other mounts store and drop a range if it has exclusive pages. */
 int dfs_obj_take(dfs_obj_t *obj, struct deleg_range range, bool only_asks,
 		 struct dfs_take *ret_take);
+/* Can the mount ask the home to tell it only of some ranges of the file, and has it done so? It
+ * then has to name a range before it loads a page there. Neither makes a request. */
+bool dfs_ranges_are_possible(dfs_obj_t *obj);
+bool dfs_ranges_are_named(dfs_obj_t *obj);
+/* Begin a list of all ranges that the host needs to hear of. It replaces those of earlier turns.
+ * False: the mount has no page delegation. This makes no request. */
+bool dfs_ranges_begin(dfs_obj_t *obj, struct dfs_ranges_turn *ret_turn);
+/* Send that list. The answer has no extent. */
+int dfs_ranges_send(dfs_obj_t *obj, struct dfs_ranges_turn turn, const struct deleg_list *ranges,
+		    struct dfs_take *ret_take);
 /* dfs_get_size() for an object that need not be open. */
 int dfs_obj_size(dfs_obj_t *obj, daos_size_t *ret_size);
 /* Read bytes that have come with the file's size, if the mount has all of them. */

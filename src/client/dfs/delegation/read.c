@@ -388,7 +388,8 @@ listing_make(const struct cached *c)
 	l = malloc(bytes);
 	if (l == NULL)
 		return NULL;
-	*l = (struct dfs_listing){.began_ns = mono_ns(), .change_nr = c->change_nr};
+	*l = (struct dfs_listing){
+	    .began_ns = mono_ns(), .content_nr = c->content_nr, .set_nr = c->set_nr};
 	names = (char *)l + head;
 	list_for_each (pos, &c->items) {
 		const struct item *item = list_entry(pos, const struct item, link);
@@ -433,7 +434,8 @@ dfs_listing_is_current(const struct dfs_listing *listing, dfs_obj_t *dir)
 
 	object_lock(r, dir->oid);
 	c = whole_find(r, dir->inode);
-	is_current = c != NULL && c->change_nr == listing->change_nr;
+	is_current =
+	    c != NULL && c->content_nr == listing->content_nr && c->set_nr == listing->set_nr;
 	object_unlock(r, dir->oid);
 	return is_current;
 }

@@ -59,6 +59,7 @@ state_set(struct item *item, enum item_state state, const struct dfs_entry *e)
 	item->of->subdir_nr += e != NULL && S_ISDIR(e->mode);
 	item->of->item_nr[item->state]--;
 	item->of->item_nr[state]++;
+	item->of->set_nr++;
 	item->state = state;
 	if (e != NULL)
 		item->e = *e;

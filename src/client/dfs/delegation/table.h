@@ -81,7 +81,8 @@ struct cached {
 	uint64_t stamp_ns;
 	uint64_t born_ns;           /* when this mount has created the directory, or 0 */
 	uint64_t change_nr;         /* another number after any change of the items */
-	uint64_t content_nr;        /* the same when they are dropped */
+	uint64_t set_nr;            /* how often one has got a state or an entry */
+	uint64_t content_nr;        /* another change_nr when they are dropped */
 	uint64_t cleared_nr;        /* dfs_shared.posted_nr at that moment */
 	uint64_t seq;               /* of its last delayed change */
 	uint32_t busy_nr, punch_nr; /* changes of the servers under way: all, and of the whole */
@@ -121,6 +122,7 @@ struct cached {
 	daos_obj_id_t file;     /* a page delegation: its file, */
 	uint32_t told_nr;       /* the changes that the host is following, */
 	uint64_t told;          /* and the number of the last */
+	uint32_t ranges_nr;     /* the lists of ranges for this grant; 0: it hears of all changes */
 	struct delay *delay;    /* a home that stands for this; it is held until that has ended */
 	uint64_t generations[]; /* a home: one for each file */
 };

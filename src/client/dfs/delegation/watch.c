@@ -398,18 +398,78 @@ dfs_watch_is_possible(dfs_obj_t *obj)
 	return true;
 }
 
+static int
+take_call(dfs_obj_t *obj, struct dc_deleg_call *call, struct dfs_take *ret_take)
+{
+	const int der = dc_deleg_call(obj->dfs->coh, call);
+
+	*ret_take =
+	    (struct dfs_take){call->number, call->exclusive, (call->flags & DELEG_EXCLUSIVE) != 0,
+			      (call->flags & DELEG_PAGED) != 0};
+	return der == -DER_NONEXIST ? 0 : daos_der2errno(der);
+}
+
 int
 dfs_obj_take(dfs_obj_t *obj, struct deleg_range range, bool only_asks, struct dfs_take *ret_take)
 {
 	struct dc_deleg_call call = home_call(obj->dfs, obj->oid, DELEG_TAKE);
-	int der;
 
 	call.tag = only_asks ? DELEG_ONLY_ASK : 0;
 	call.grant = range.off;
 	call.files = range.end;
-	der = dc_deleg_call(obj->dfs->coh, &call);
-	*ret_take =
-	    (struct dfs_take){call.number, call.exclusive, (call.flags & DELEG_EXCLUSIVE) != 0,
-			      (call.flags & DELEG_PAGED) != 0};
-	return der == -DER_NONEXIST ? 0 : daos_der2errno(der);
+	return take_call(obj, &call, ret_take);
+}
+
+/* --- ranges --- */
+
+bool
+dfs_ranges_are_possible(dfs_obj_t *obj)
+{
+	return obj->dfs->delegs != NULL && dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_11);
+}
+
+/* Return the last turn of the file's page delegation, after adding to their number. */
+static struct dfs_ranges_turn
+turn_advance(dfs_obj_t *obj, uint32_t nr)
+{
+	struct delegs *r = obj->dfs->delegs;
+	struct dfs_ranges_turn turn = {};
+	daos_obj_id_t home;
+	struct cached *c;
+	uint64_t key;
+
+	if (r == NULL)
+		return turn;
+	home = file_home(obj->dfs, obj->oid, &key);
+	object_lock(r, home);
+	c = cached_find(r, deleg_pages_id(home, key), false);
+	if (c != NULL && c->state != DELEG_NONE)
+		turn = (struct dfs_ranges_turn){c->grant, c->ranges_nr += nr};
+	object_unlock(r, home);
+	return turn;
+}
+
+bool
+dfs_ranges_are_named(dfs_obj_t *obj)
+{
+	return turn_advance(obj, 0).nr != 0;
+}
+
+bool
+dfs_ranges_begin(dfs_obj_t *obj, struct dfs_ranges_turn *ret_turn)
+{
+	*ret_turn = turn_advance(obj, 1);
+	return ret_turn->nr != 0;
+}
+
+int
+dfs_ranges_send(dfs_obj_t *obj, struct dfs_ranges_turn turn, const struct deleg_list *ranges,
+		struct dfs_take *ret_take)
+{
+	struct dc_deleg_call call = home_call(obj->dfs, obj->oid, DELEG_RANGES);
+
+	call.grant = turn.grant;
+	call.tag = turn.nr;
+	call.ranges = ranges;
+	return take_call(obj, &call, ret_take);
 }

@@ -284,8 +284,9 @@ dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t 
 }
 
 int
-dfs_listing_read(const struct dfs_listing *listing, uint32_t *idx, dfs_obj_t *dir, daos_anchor_t *anchor, uint32_t *nr,
-		 struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs)
+dfs_listing_read(const struct dfs_listing *listing, uint32_t *idx, dfs_obj_t *dir,
+		 daos_anchor_t *anchor, uint32_t *nr, struct dirent *dirs,
+		 struct dfs_entry *entries, dfs_obj_t **objs)
 {
 	const struct listed_name *v = listing->v + *idx;
 	struct listed l = {.dir = dir,

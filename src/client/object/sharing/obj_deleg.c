@@ -565,6 +565,8 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	g->ask.target = *target;
 	g->ask.shard = shard;
 	g->ask.m.delegs.nr = 0;
+	if (q->ranges != NULL)
+		g->ask.m.delegs = *q->ranges;
 	q->sent = true;
 	q->target = (struct dc_deleg_target){target->rank, target->index};
 	rc = ask_send(c->op, c->obj, 0, c->map_ver, &g->ask);

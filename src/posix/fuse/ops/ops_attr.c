@@ -8,6 +8,7 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/names/moved.h"
 #include "posix/fuse/names/second_id.h"
+#include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/names/path_walk.h"
@@ -77,6 +78,12 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	if (S_ISREG(st->st_mode) && !size_answer(n, &st->st_size, asked_ns, shown != NULL))
 		timeout = 0;
 	node_lock(n);
+	/* tar takes such a file for one hole, without a seek. A mapping may store at any time. */
+	if (S_ISREG(st->st_mode) && st->st_size > 0 && st->st_blocks == 0 &&
+	    others_may_write(n->vol))
+		timeout = 0;
+	if (st->st_size > 0 && st->st_blocks == 0 && holes_may_be_filled_locked(n))
+		st->st_blocks = 1;
 	if (S_ISDIR(st->st_mode) && n->obj != NULL && st->st_nlink != 0)
 		st->st_nlink = n->nlink != 0 ? n->nlink : 1;
 	n->mode = st->st_mode;
@@ -533,8 +540,10 @@ setattr_answer(fuse_req_t req, struct node *n, const struct stat *attr, int to_s
 		n->mode = st.st_mode;
 		node_unlock(n);
 		node_changed(n);
-		if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode))
+		if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode)) {
 			size_set(n, size);
+			size_follow_cut(n, size);
+		}
 		/* The kernel would apply this answer even after bypass_uncache(). */
 		reply_attr(req, n,
 			   S_ISDIR(st.st_mode) && n->vol->d->bypass.described_ns != 0

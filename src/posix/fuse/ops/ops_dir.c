@@ -1,8 +1,8 @@
 /*
  * Listing directories. The kernel's offset is DOT_NR plus the position from which to go on
  * (client/dfs/export), so it is valid in every open of the directory on every node. An open
- * directory keeps the names of its last answers, because the kernel often goes back a little. Offset
- * 0 begins anew (rewinddir). The kernel sends one request at a time for an open directory.
+ * directory keeps the names of its last answers, because the kernel often goes back a little.
+ * Offset 0 begins anew (rewinddir). The kernel sends one request at a time for an open directory.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -170,8 +170,8 @@ page_read(struct listing *l, bool plus)
 	if (plus && others_may_write(l->dir->vol)) /* else the kernel could not keep the entries */
 		plus = dfs_name_trust(l->dir->obj, NULL, l->dir->obj->oid, &(struct dfs_trust){0});
 	if (page != NULL && l->cached != NULL)
-		rc = dfs_listing_read(l->cached->listing, &l->cached_idx, l->dir->obj, &l->anchor, &nr, page->dirs,
-				      page->entries, plus ? l->objs : NULL);
+		rc = dfs_listing_read(l->cached->listing, &l->cached_idx, l->dir->obj, &l->anchor,
+				      &nr, page->dirs, page->entries, plus ? l->objs : NULL);
 	else if (page != NULL)
 		rc = dfs_readdir_entries(l->dir->vol->dfs, l->dir->obj, &l->anchor, &nr, page->dirs,
 					 page->entries, plus ? l->objs : NULL);

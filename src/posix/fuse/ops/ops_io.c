@@ -6,12 +6,13 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
-#include "client/dfs/data/seek.h"
 #include "client/dfs/inode/execution.h"
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/loss.h"
+#include "posix/fuse/pages/holes.h"
+#include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/parts.h"
 #include "posix/fuse/pages/page_io.h"
@@ -237,6 +238,7 @@ node_truncate(struct node *n, dfs_obj_t *obj)
 	if (rc == 0) {
 		dfs_delay_resized(n->obj, 0, false);
 		size_set(n, 0);
+		size_follow_cut(n, 0);
 	}
 	node_changed(n);
 	return rc;
@@ -499,7 +501,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 
 	if (rc == 0 && loads) {
 		mapping_cover(n, &pio);
-		rc = exclusive_take(n, &pio);
+		holes_note_load(n, &pio);
+		rc = interest_load(n, &pio) ?: exclusive_take(n, &pio);
 	}
 	asked_ns = dfuse_now_ns();
 	if (rc == 0)
@@ -756,13 +759,13 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
 	if (rc == 0 && fi->writepage)
-		writeback_tell_begin(n, &tell);
+		writeback_tell_begin(n, &tell, (struct deleg_range){off, off + size});
 	if (rc != 0)
 		reply_rc(req, delay_error(h) != 0 ? delay_error(h) : rc);
 	else
 		fuse_reply_write(req, size);
 	page_io_answered(n, &pio);
-	writeback_tell_end(n, &tell, off, size);
+	writeback_tell_end(n, &tell);
 }
 
 static int
@@ -862,12 +865,9 @@ op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in, struct fuse_
 void
 op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
 {
-	struct handle *h = handle_of(fi);
-	daos_off_t found;
-	int rc = off < 0 ? ENXIO : delay_drain(h->node);
+	uint64_t found;
+	const int rc = off < 0 ? ENXIO : holes_seek(handle_of(fi), off, whence, &found);
 
-	if (rc == 0)
-		rc = dfs_seek_blocks(h->node->vol->dfs, h->obj, off, whence, &found);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else

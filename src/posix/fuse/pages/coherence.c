@@ -17,6 +17,8 @@
 #include <sys/param.h>
 
 #include "client/dfs/data/changes.h"
+#include "posix/fuse/pages/holes.h"
+#include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 
 enum {
@@ -217,6 +219,10 @@ mapping_load_begin(struct handle *h)
 	struct dfs_known known;
 	uint64_t generation;
 
+	node_lock(n);
+	if (!n->paged)
+		holes_forget_locked(n);
+	node_unlock(n);
 	if (n->paged || !others_may_write(n->vol))
 		return;
 	generation = pages_generation(n, true);
@@ -288,6 +294,7 @@ mapping_cover(struct node *n, struct page_io *load)
 		node_lock(n);
 	}
 	if (!atomic_exchange(&m->filled, true)) {
+		interest_begin_locked(n);
 		mapping_track_locked(n, true);
 		load->waits = m->covering = m->tracked && !m->covered && others_may_write(n->vol);
 	}
@@ -323,8 +330,10 @@ pages_discard(struct node *n)
 	node_lock(n);
 	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr && list_empty(&n->opened->page_ios))
 		n->paged = false;
-	if (rc != 0)
+	if (rc != 0) {
 		m->filled = true;
+		interest_lose_locked(n);
+	}
 	mapping_track_locked(n, rc != 0);
 	node_unlock(n);
 	return rc;

@@ -3,10 +3,12 @@
  * have to ask for the page. A page that a mapping has stored into is therefore on one node at a
  * time, and a load first takes it from the others. README.md has the protocol.
  */
+#include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/range_set.h"
 
 enum {
 	/* A program keeps a new page for so long that it gets to use it. The time doubles whenever
@@ -14,6 +16,10 @@ enum {
 	HOLD_MIN_NS = 200000,
 	HOLD_DOUBLINGS_MAX = 5,
 	ANSWER_NS = MS_NS,
+	/* Programs that coordinate through a mapping store into a few pages. More are an array,
+	 * whose readers would have to take it page by page. */
+	WRITEBACK_PAGES_MAX = 16,
+	EXCLUSIVE_PAGES_MAX = 64, /* of one node */
 };
 
 static struct deleg_range
@@ -23,6 +29,27 @@ load_range(const struct page_io *load)
 }
 
 /* --- stores --- */
+
+bool
+exclusive_admit(struct node *n, struct deleg_range range)
+{
+	const uint64_t page_bytes = getpagesize();
+	struct exclusive *x = &n->opened->coherence.exclusive;
+	struct range_set stored = {};
+	bool is_admitted;
+
+	if (range.end - range.off > WRITEBACK_PAGES_MAX * page_bytes)
+		return false;
+	node_lock(n);
+	if (x->stored != NULL)
+		stored = *x->stored;
+	range_set_add(&stored, range);
+	is_admitted = range_set_bytes(&stored) <= EXCLUSIVE_PAGES_MAX * page_bytes;
+	if (is_admitted && (x->stored != NULL || (x->stored = malloc(sizeof(stored))) != NULL))
+		*x->stored = stored;
+	node_unlock(n);
+	return is_admitted;
+}
 
 int
 exclusive_announce(struct node *n, struct deleg_range range)
@@ -66,36 +93,66 @@ take_note_locked(struct coherence *m, const struct dfs_take *take)
 	}
 }
 
-/* A read-ahead would take the pages that other nodes are using. The kernel follows its failure with
- * a load of the one page that a program needs. */
+/* Wait for the home's answer, with the lock released. Meanwhile the load's pages count as dropped.
+ */
+static int
+take_send_locked(struct node *n, struct page_io *load, struct deleg_range range, bool only_asks,
+		 struct dfs_take *ret_take)
+{
+	struct coherence *m = &n->opened->coherence;
+	struct exclusive *x = &m->exclusive;
+	int rc;
+
+	load->waits = load->takes = true;
+	load->is_wanted = false;
+	x->taking_nr += !only_asks;
+	node_unlock(n);
+	rc = dfs_obj_take(n->obj, range, only_asks, ret_take);
+	if (deleg_ranges_meet(ret_take->extent, load_range(load)))
+		ahead_drop(n);
+	node_lock(n);
+	x->taking_nr -= !only_asks;
+	load->waits = load->takes = false;
+	if (rc != 0)
+		return rc;
+	if (only_asks && x->heard_number <= ret_take->number)
+		x->shared = (struct deleg_range){
+		    range.off, ret_take->extent.end != 0 ? ret_take->extent.off : range.end};
+	if (!deleg_ranges_meet(ret_take->extent, load_range(load)))
+		ret_take->extent = (struct deleg_range){};
+	take_note_locked(m, ret_take);
+	return 0;
+}
+
+/* A read-ahead would take the pages that other nodes are using. It therefore only asks, unless it
+ * continues the last one, which shows that a program needs them all. The kernel follows its failure
+ * with a load of the one page that a program needs. */
 int
 exclusive_take(struct node *n, struct page_io *load)
 {
-	const bool is_ahead = load->size > (size_t)getpagesize();
+	const struct deleg_range range = load_range(load);
 	struct coherence *m = &n->opened->coherence;
 	struct exclusive *x = &m->exclusive;
-	bool is_due;
+	bool only_asks = load->size > (size_t)getpagesize(), is_stream, is_due;
 	int rc = 0;
 
 	node_lock(n);
-	is_due = x->has_rivals || m->watch.may_be_exclusive;
+	is_stream = x->ahead_end != 0 && x->ahead_end == range.off;
+	if (only_asks)
+		x->ahead_end = range.end;
+	is_due = m->watch.may_be_exclusive ||
+		 (x->has_rivals && (range.off < x->shared.off || range.end > x->shared.end));
 	while (is_due) {
+		const struct deleg_range asked = {range.off, only_asks ? UINT64_MAX : range.end};
 		struct dfs_take take;
 
-		load->waits = load->takes = true;
-		load->is_wanted = false;
-		x->taking_nr += !is_ahead;
-		node_unlock(n);
-		rc = dfs_obj_take(n->obj, load_range(load), is_ahead, &take);
-		if (take.extent.end != 0)
-			ahead_drop(n);
-		node_lock(n);
-		x->taking_nr -= !is_ahead;
-		load->waits = load->takes = false;
-		if (rc == 0)
-			take_note_locked(m, &take);
-		if (rc == 0 && is_ahead && take.extent.end != 0)
-			rc = EINTR;
+		rc = take_send_locked(n, load, asked, only_asks, &take);
+		if (rc == 0 && only_asks && take.extent.end != 0) {
+			rc = is_stream ? 0 : EINTR;
+			only_asks = false;
+			is_due = is_stream;
+			continue;
+		}
 		is_due = rc == 0 && load->is_wanted &&
 			 (take.extent.end != 0 ? x->taken_number : x->heard_number) > take.number;
 	}
@@ -131,6 +188,7 @@ exclusive_join(struct node *n, bool has_pages)
 		known = n->opened->mapper_nr > 0 ? x->span : known;
 		x->has_rivals = m->watch.needs_pages = true;
 		x->heard_number = x->taken_number = 0;
+		x->shared = (struct deleg_range){};
 	}
 	node_unlock(n);
 	if (known.end != 0)
@@ -158,13 +216,22 @@ exclusive_hear(struct node *n, struct deleg_range range, uint64_t number)
 	if (number % PAGES_EVENT_NR != PAGES_WRITTEN)
 		x->span = deleg_ranges_span(x->span, range);
 	if (deleg_ranges_meet(x->span, range)) { /* a write can leave pages on its node too */
-		x->has_rivals = m->watch.needs_pages = true;
-		x->heard_number = MAX(x->heard_number, number);
+		exclusive_suspect_locked(n, number);
 		x->announced = (struct deleg_range){}; /* a take or a truncation may end it */
 	}
 	if (number % PAGES_EVENT_NR == PAGES_TAKEN)
 		x->taken_number = MAX(x->taken_number, number);
 	node_unlock(n);
+}
+
+void
+exclusive_suspect_locked(struct node *n, uint64_t number)
+{
+	struct coherence *m = &n->opened->coherence;
+
+	m->exclusive.has_rivals = m->watch.needs_pages = true;
+	m->exclusive.heard_number = MAX(m->exclusive.heard_number, number);
+	m->exclusive.shared = (struct deleg_range){};
 }
 
 /* The answer to a take of this node may be right behind the news of the next one. */

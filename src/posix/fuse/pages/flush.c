@@ -151,20 +151,14 @@ flush_end(const struct flushed *file)
 	return rc;
 }
 
-int
-mappings_flush(struct dfuse *d, const struct node *except)
+/* It takes the references and the memory of the set. */
+static int
+set_flush(struct dfuse *d, struct node_set set)
 {
-	struct node_set set = {0};
 	struct flushing *f;
-	struct list *pos;
 	size_t bytes;
 	int rc;
 
-	pthread_mutex_lock(&d->mappings.lock);
-	list_for_each (pos, &d->mappings.writable)
-		if (list_entry(pos, struct coherence, of_writable)->node != except)
-			node_set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
-	pthread_mutex_unlock(&d->mappings.lock);
 	rc = set.rc;
 	bytes = sizeof(*f) + set.nr * sizeof(*f->v);
 	f = calloc(1, bytes);
@@ -187,4 +181,27 @@ mappings_flush(struct dfuse *d, const struct node *except)
 		rc = flush_end(&f->v[i]) ?: rc;
 	free(f);
 	return rc;
+}
+
+int
+mappings_flush(struct dfuse *d, const struct node *except)
+{
+	struct node_set set = {0};
+	struct list *pos;
+
+	pthread_mutex_lock(&d->mappings.lock);
+	list_for_each (pos, &d->mappings.writable)
+		if (list_entry(pos, struct coherence, of_writable)->node != except)
+			node_set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
+	pthread_mutex_unlock(&d->mappings.lock);
+	return set_flush(d, set);
+}
+
+int
+mapping_flush(struct node *n)
+{
+	struct node_set set = {0};
+
+	node_set_add(&set, n);
+	return set_flush(n->vol->d, set);
 }

@@ -216,13 +216,14 @@ struct writeback_tell {
 	struct list link;
 	uint64_t began_ns; /* 0: they need not */
 	enum pages_event event;
+	struct deleg_range range;
 };
 
 /* Wait until other nodes have followed a write that has gone to the offset `at`. */
 int write_tell_others(struct node *n, struct page_io *write, off_t at);
 /* Enclose the answer to a writeback that has succeeded. */
-void writeback_tell_begin(struct node *n, struct writeback_tell *tell);
-void writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_t len);
+void writeback_tell_begin(struct node *n, struct writeback_tell *tell, struct deleg_range range);
+void writeback_tell_end(struct node *n, struct writeback_tell *tell);
 /* Wait until other nodes have followed the writebacks so far. */
 int writeback_tells_await(struct node *n);
 /* Wait for them without their result. They may move a small file, which a release could free. */
@@ -244,9 +245,13 @@ int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
 int pages_store_and_drop(struct node *n, struct deleg_range range);
 /* Let mappings reach the present end of the file. in_load: the running request has locked pages. */
 void size_follow(struct node *n, bool in_load);
+/* The same for an extension right after a truncation of this node. */
+void size_follow_cut(struct node *n, uint64_t size);
 
 /* --- exclusive.c --- */
 
+/* Decide whether the pages of a writeback become exclusive. */
+bool exclusive_admit(struct node *n, struct deleg_range range);
 /* Make the pages of a writeback exclusive, and wait until other nodes have dropped them. */
 int exclusive_announce(struct node *n, struct deleg_range range);
 /* Call before a load fetches its data, and the second before its answer. EINTR: the kernel has to
@@ -257,6 +262,8 @@ void exclusive_loaded(struct node *n, const struct page_io *load);
 void exclusive_join(struct node *n, bool has_pages);
 /* Record another node's change or take, before its pages are dropped. */
 void exclusive_hear(struct node *n, struct deleg_range range, uint64_t number);
+/* Record that the file had exclusive pages after that event. */
+void exclusive_suspect_locked(struct node *n, uint64_t number);
 /* Store and drop the pages that another node is taking. Returns whether one was dirty. */
 bool exclusive_give_up(struct node *n, struct deleg_range range);
 
@@ -297,6 +304,8 @@ void mappings_refresh(struct node *n);
 
 /* Store the changes in all mappings of the mount, except those of one file, which may be NULL. */
 int mappings_flush(struct dfuse *d, const struct node *except);
+/* The same for one open file. */
+int mapping_flush(struct node *n);
 /* Call before the answer to a close() of the handle, and before its end. */
 void flush_descriptor_end(struct handle *h);
 /* Answer an open request if that has caused it. Its handle is 0. */

@@ -2,6 +2,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 
 /* A small file has told them already, or has recalled them. */
@@ -14,18 +15,19 @@ must_tell(const struct node *n)
 /* A node that only writes would otherwise hear of every write of the others. Returns whether the
  * whole pages of the write have to go for that. */
 static bool
-written_pages_go_locked(struct node *n)
+written_pages_go_locked(struct node *n, struct deleg_range pages)
 {
 	struct opened *o = n->opened;
 
 	if (o->coherence.filled)
-		return false;
+		return !interest_keeps_locked(n, pages);
 	if (others_may_write(n->vol) && n->vol->dfs->delegs != NULL && o->reader_nr > 0 &&
 	    !dfs_is_delaying(n->obj))
 		return true;
 	o->coherence.filled = true;
+	interest_begin_locked(n);
 	mapping_track_locked(n, true);
-	return false;
+	return !interest_keeps_locked(n, pages);
 }
 
 int
@@ -38,7 +40,8 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 	int rc;
 
 	node_lock(n);
-	drops = write->kind == PAGE_IO_CACHED && first < last && written_pages_go_locked(n);
+	drops = write->kind == PAGE_IO_CACHED && first < last &&
+		written_pages_go_locked(n, (struct deleg_range){first, last});
 	write->tells = tells || drops;
 	node_unlock(n);
 	if (!write->tells)
@@ -52,13 +55,14 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 
 /* Two nodes whose writebacks waited for each other could drop neither page. */
 void
-writeback_tell_begin(struct node *n, struct writeback_tell *tell)
+writeback_tell_begin(struct node *n, struct writeback_tell *tell, struct deleg_range range)
 {
-	const bool is_exclusive =
-	    others_may_write(n->vol) && !dfs_is_delaying(n->obj) && dfs_watch_is_possible(n->obj);
+	const bool is_exclusive = others_may_write(n->vol) && !dfs_is_delaying(n->obj) &&
+				  dfs_watch_is_possible(n->obj) && exclusive_admit(n, range);
 
 	if (!(is_exclusive || must_tell(n)) || node_open(n) != 0)
 		return;
+	tell->range = range;
 	tell->event = is_exclusive ? PAGES_STORED : PAGES_WRITTEN;
 	node_lock(n);
 	tell->began_ns = dfuse_now_ns();
@@ -67,9 +71,9 @@ writeback_tell_begin(struct node *n, struct writeback_tell *tell)
 }
 
 void
-writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_t len)
+writeback_tell_end(struct node *n, struct writeback_tell *tell)
 {
-	const struct deleg_range range = {off, off + len};
+	const struct deleg_range range = tell->range;
 	struct coherence *m;
 	int rc;
 

@@ -8,10 +8,14 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 
 enum {
 	IDLE_TOLD_NR = 64, /* changes without a load, after which the node gives its pages up */
+	/* A writer that has read only a little gives it up after so many extensions by others. */
+	FEW_TOLD_NR = 2,
+	FEW_BYTES = 4 << 20,
 	GROWTH_POLL_NS = 200000,
 	GROWTH_BESIDE_MS = 5, /* the wait for a size that a call of this node may hold up */
 };
@@ -253,20 +257,58 @@ size_follow(struct node *n, bool in_load)
 	node_unlock(n);
 }
 
-/* --- changes --- */
-
-/* A writable mapping can have pinned pages, so only a node that uses write() gives those up. */
-static bool
-is_idle(struct node *n)
+void
+size_follow_cut(struct node *n, uint64_t size)
 {
-	const struct opened *o = n->opened;
-
-	return ++n->opened->coherence.told_nr >= IDLE_TOLD_NR &&
-	       (o->mapper_nr == 0 || (o->wrote_ns != 0 && o->written_back_ns == 0));
+	if (n->opened == NULL || !dfs_ranges_are_named(n->obj) || node_open(n) != 0)
+		return;
+	if (interest_cut(n, size))
+		size_follow(n, false);
+	node_close(n);
 }
 
+/* --- nodes that do not use their pages --- */
+
+/* The kernel makes a page dirty when it pins it for a transfer, so a file without any writeback
+ * after a flush has no such page. The flush may wait for other nodes, and so is a job. */
 static void
-change_follow(struct node *n, struct deleg_range range, enum pages_event event)
+unstored_discard(void *arg)
+{
+	struct node *n = arg;
+	struct opened *o = n->opened;
+
+	if (mapping_flush(n) == 0) {
+		writebacks_await(n->vol->d);
+		if (o->written_back_ns == 0 && o->coherence.told_nr >= IDLE_TOLD_NR)
+			pages_discard(n);
+	}
+	node_close(n);
+}
+
+/* Count a change. Returns whether the node has to give its pages up now. A writable mapping can
+ * have pinned pages, which must stay. */
+static bool
+is_idle(struct node *n, bool extends_elsewhere)
+{
+	struct opened *o = n->opened;
+	const bool only_writes = o->wrote_ns != 0 && o->written_back_ns == 0;
+	const bool is_cheap = only_writes && extends_elsewhere && interest_bytes(n) <= FEW_BYTES;
+	const uint32_t told_nr = o->coherence.told_nr += is_cheap ? IDLE_TOLD_NR / FEW_TOLD_NR : 1;
+
+	if (told_nr < IDLE_TOLD_NR)
+		return false;
+	if (o->mapper_nr == 0 || only_writes)
+		return true;
+	if (told_nr % IDLE_TOLD_NR == 0 && o->written_back_ns == 0 && n->vol->d->device != 0 &&
+	    n->vol->d->leaving == LEAVING_NOT && job_start(unstored_discard, n) == 0)
+		node_open(n);
+	return false;
+}
+
+/* --- changes --- */
+
+static void
+change_follow(struct node *n, struct deleg_range range, enum pages_event event, bool is_elsewhere)
 {
 	struct followed_write write = {.range = range};
 
@@ -279,7 +321,10 @@ change_follow(struct node *n, struct deleg_range range, enum pages_event event)
 	if (event == PAGES_WRITTEN)
 		list_push_back(&n->opened->coherence.followed, &write.link);
 	node_unlock(n);
-	if (is_idle(n) || pages_drop_range(n, range.off, range.end) != 0)
+	if (range.end == UINT64_MAX)
+		interest_cut(n, range.off);
+	if (is_idle(n, is_elsewhere && range.end > n->size.least) ||
+	    pages_drop_range(n, range.off, range.end) != 0)
 		pages_discard(n);
 	else if (range.end > n->size.least)
 		size_follow(n, false);
@@ -298,9 +343,11 @@ pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t 
 	if (n == NULL)
 		return false;
 	if (n->opened != NULL && node_open(n) == 0) {
+		const bool is_elsewhere = interest_hear(n, range);
+
 		exclusive_hear(n, range, number);
 		if (event != PAGES_TAKEN)
-			change_follow(n, range, event);
+			change_follow(n, range, event, is_elsewhere);
 		else
 			was_dirty = exclusive_give_up(n, range);
 		node_close(n);

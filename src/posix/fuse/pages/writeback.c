@@ -12,6 +12,8 @@
 
 #include "base/cleanup.h"
 #include "client/dfs/data/changes.h"
+#include "posix/fuse/pages/holes.h"
+#include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
 
@@ -52,14 +54,25 @@ int
 mapper_open(struct handle *h)
 {
 	struct node *n = h->node;
+	uint32_t io_nr;
 	int rc;
 
 	if ((h->flags & O_ACCMODE) != O_RDWR || !n->unrecorded)
 		return 0;
+	node_lock(n);
+	io_nr = n->opened->bypass.page_io_nr;
+	node_unlock(n);
 	rc = pages_evict(n, 0, 0);
-	if (rc == 0)
-		n->unrecorded = false;
-	return rc;
+	if (rc != 0)
+		return rc;
+	n->unrecorded = false;
+	node_lock(n);
+	if (io_nr == n->opened->bypass.page_io_nr && list_empty(&n->opened->page_ios)) {
+		holes_forget_locked(n);
+		interest_begin_locked(n);
+	}
+	node_unlock(n);
+	return 0;
 }
 
 void

@@ -27,6 +27,29 @@ struct tell {
 	bool has_found_store; /* a take */
 };
 
+/* How far the holder of a page delegation has followed, and what it has to hear of. */
+struct follower {
+	/* The numbers of the last change and the last take that it has followed, and of the last
+	 * ones that have met its ranges. */
+	uint64_t heard, given, change_due, take_due;
+	uint32_t list_nr; /* the tag of its RANGES; 0: it hears of the whole file */
+	uint32_t range_nr;
+	struct deleg_range ranges[];
+};
+
+int
+pages_follow_all(struct obj_delegs *t, struct deleg *deleg)
+{
+	if (deleg->follower == NULL)
+		deleg->follower = malloc(sizeof(*deleg->follower));
+	if (deleg->follower == NULL) {
+		deleg_release(t, deleg);
+		return -DER_NOMEM;
+	}
+	*deleg->follower = (struct follower){.heard = t->counter, .given = t->counter};
+	return 0;
+}
+
 static struct record *
 pages_record(const struct call *c)
 {
@@ -40,10 +63,31 @@ pages_are_held(struct call *c)
 }
 
 static bool
+concerns(const struct tell *tell, const struct deleg *deleg)
+{
+	const struct follower *f = deleg->follower;
+	bool meets;
+
+	if (f == NULL || deleg->holder->session == tell->session)
+		return false;
+	meets = f->list_nr == 0;
+	for (uint32_t i = 0; !meets && i < f->range_nr; i++)
+		meets = deleg_ranges_meet(f->ranges[i], tell->range);
+	return meets;
+}
+
+/* A holder loads a range only after it has named it, and so sees the events before that. */
+static bool
 is_due(const struct tell *tell, const struct deleg *deleg)
 {
-	return deleg->holder->session != tell->session &&
-	       (tell->event == PAGES_TAKEN ? deleg->given : deleg->heard) < tell->number;
+	const struct follower *f = deleg->follower;
+
+	if (f == NULL)
+		return false;
+	if (tell->event == PAGES_TAKEN)
+		return f->given < tell->number && tell->number <= f->take_due &&
+		       concerns(tell, deleg);
+	return f->heard < tell->number && tell->number <= f->change_due && concerns(tell, deleg);
 }
 
 void
@@ -83,6 +127,9 @@ holders_prompt(struct call *c, struct tell *tell, bool is_new)
 	list_for_each_safe (pos, next, &r->delegs) {
 		struct deleg *deleg = list_entry(pos, struct deleg, of_record);
 
+		if (is_new && concerns(tell, deleg))
+			*(tell->event == PAGES_TAKEN ? &deleg->follower->take_due
+						     : &deleg->follower->change_due) = tell->number;
 		if (!is_due(tell, deleg))
 			continue;
 		if (deleg_lapsed(deleg, now_ns)) {
@@ -185,9 +232,10 @@ heard_note(struct call *c)
 	uint64_t *last;
 	struct list *pos;
 
-	if (deleg == NULL || c->m.grant > t->counter)
+	if (deleg == NULL || deleg->follower == NULL || c->m.grant > t->counter)
 		return;
-	last = c->m.grant % PAGES_EVENT_NR == PAGES_TAKEN ? &deleg->given : &deleg->heard;
+	last = c->m.grant % PAGES_EVENT_NR == PAGES_TAKEN ? &deleg->follower->given
+							  : &deleg->follower->heard;
 	*last = MAX(*last, c->m.grant);
 	deleg->wanted_ns = 0;
 	list_del(&deleg->of_record);
@@ -197,6 +245,30 @@ heard_note(struct call *c)
 			if (list_entry(pos, struct tell, link)->number == c->m.grant)
 				list_entry(pos, struct tell, link)->has_found_store = true;
 	co_waitq_wake_all(&t->released);
+}
+
+/* A list for an earlier grant, or one that a later list has overtaken, lacks pages. */
+static int
+ranges_note(struct call *c)
+{
+	const struct deleg_list *list = &c->m.delegs;
+	struct record *r = pages_record(c);
+	struct deleg *deleg = r != NULL ? deleg_find(r, c->m.head.holder) : NULL;
+	struct follower *f = deleg != NULL ? deleg->follower : NULL;
+
+	c->rep.version = c->svc->delegs.counter;
+	if (f == NULL || deleg->grant != c->m.grant || c->m.tag <= f->list_nr)
+		return 0;
+	f = realloc(f, sizeof(*f) + list->nr * sizeof(*f->ranges));
+	if (f == NULL)
+		return -DER_NOMEM;
+	deleg->follower = f;
+	f->list_nr = c->m.tag;
+	for (f->range_nr = 0; f->range_nr < list->nr; f->range_nr++)
+		f->ranges[f->range_nr] = deleg_range_of_ref(list->v[f->range_nr]);
+	deleg->wanted_ns = 0; /* it may never hear of the events that were due */
+	co_waitq_wake_all(&c->svc->delegs.released);
+	return 0;
 }
 
 /* --- exclusive pages --- */
@@ -209,11 +281,24 @@ extent_find(const struct call *c, struct deleg_range range)
 	return r != NULL ? exclusive_find(r->exclusive, range) : NULL;
 }
 
+/* The other nodes keep the pages of a read-ahead that lie before and behind its extents. */
+static struct deleg_range
+exclusive_part(const struct call *c, struct deleg_range range)
+{
+	struct deleg_range span = {};
+	const struct exclusive_extent *e;
+
+	while ((e = extent_find(c, (struct deleg_range){MAX(span.end, range.off), range.end})) !=
+	       NULL)
+		span = deleg_ranges_span(span, e->range);
+	return (struct deleg_range){MAX(span.off, range.off), MIN(span.end, range.end)};
+}
+
 static int co_fn
 take(struct call *c, struct deleg_range range)
 {
 	struct exclusive_extent *e = extent_find(c, range);
-	struct tell tell = {.event = PAGES_TAKEN, .range = range};
+	struct tell tell = {.event = PAGES_TAKEN, .range = exclusive_part(c, range)};
 	int rc = 0;
 
 	c->rep.version = c->svc->delegs.counter;
@@ -221,15 +306,13 @@ take(struct call *c, struct deleg_range range)
 		c->rep.exclusive = e->range;
 	if (c->rep.exclusive.end != 0 && c->m.tag != DELEG_ONLY_ASK) {
 		if (e->take_nr + 1 >= TAKES_MAX && e->range.end - e->range.off <= LAST_TAKE_BYTES)
-			tell.range = deleg_ranges_span(e->range, range);
+			tell.range = deleg_ranges_span(e->range, tell.range);
 		rc = holders_tell(c, &tell);
 		e = rc == 0 ? extent_find(c, range) : NULL;
 		if (e != NULL &&
 		    (e->take_nr = tell.has_found_store ? 0 : e->take_nr + 1) >= TAKES_MAX)
 			exclusive_remove(pages_record(c)->exclusive, e->range);
 	}
-	if (extent_find(c, (struct deleg_range){0, UINT64_MAX}) != NULL)
-		c->rep.flags |= DELEG_EXCLUSIVE;
 	return rc;
 }
 
@@ -308,7 +391,12 @@ pages_serve(struct call *c)
 		heard_note(c);
 		return 0;
 	}
-	rc = c->m.op == DELEG_TELL ? change_tell(c, range) : take(c, range);
+	if (c->m.op == DELEG_TELL)
+		rc = change_tell(c, range);
+	else
+		rc = c->m.op == DELEG_TAKE ? take(c, range) : ranges_note(c);
+	if (c->m.op != DELEG_TELL && extent_find(c, (struct deleg_range){0, UINT64_MAX}) != NULL)
+		c->rep.flags |= DELEG_EXCLUSIVE;
 	c->rep.flags |= pages_are_held(c) ? DELEG_PAGED : 0;
 	return rc;
 }

@@ -290,9 +290,7 @@ pages_get(struct call *c, struct record *home, uint64_t now_ns)
 	if (may_add(c, deleg_find(r, c->session)))
 		grant(c, r, UINT64_MAX, now_ns);
 	deleg = deleg_find(r, c->session);
-	if (deleg != NULL)
-		deleg->heard = deleg->given = c->svc->delegs.counter;
-	return 0;
+	return deleg != NULL ? pages_follow_all(&c->svc->delegs, deleg) : 0;
 }
 
 /* A change that has recalled the entry comes first. One that has not asked again is gone. */

@@ -211,6 +211,7 @@ deleg_free(struct obj_delegs *t, struct deleg *deleg)
 
 	list_del(&deleg->of_record);
 	list_del(&deleg->of_holder);
+	free(deleg->follower);
 	free(deleg);
 	t->deleg_nr--;
 	record_update(t, r);

@@ -106,11 +106,8 @@ struct deleg {
 	struct record *record;
 	struct holder *holder;
 	uint64_t grant;
-	union {
-		uint64_t epoch; /* no delayed change is older */
-		uint64_t given; /* of pages: the number of the last take that it has followed */
-	};
-	uint64_t heard;     /* of pages: the number of the last change that it has followed */
+	uint64_t epoch;            /* no delayed change is older */
+	struct follower *follower; /* of a page delegation (pages.c), for free(); else NULL */
 	uint64_t until_ns;  /* the end of its lease; renewals extend it unless it is recalled */
 	uint64_t wanted_ns; /* since when a request waits for its release or for HEARD, or 0 */
 	uint64_t files;     /* that it covers: all of a directory, or some of a home */
@@ -238,6 +235,8 @@ bool move_is_near(const struct pool_shard *pool, uint64_t now_ns);
 
 /* --- pages.c --- */
 
+/* Make a page delegation that has just been granted hear of all later events. */
+int pages_follow_all(struct obj_delegs *t, struct deleg *deleg);
 /* Has another session the page delegation of the call's file? */
 bool pages_are_held(struct call *c);
 /* Return those of these files of a home that have exclusive pages. */
@@ -247,7 +246,7 @@ void pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep
 /* Refuse a change of a marked object unless its caller will ask the home. */
 int pages_admit_change(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		       const struct obj_head *head, daos_obj_id_t oid);
-/* Serve TELL, HEARD and MARK. */
+/* Serve TELL, HEARD, MARK, TAKE and RANGES. */
 int co_fn pages_serve(struct call *c);
 
 /* --- reopen.c --- */

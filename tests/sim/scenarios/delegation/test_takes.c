@@ -19,7 +19,9 @@ struct mapper {
 	dfs_obj_t *obj;
 	struct dfs_watch watch;
 	uint64_t counter, taken_number;
-	uint32_t take_nr;
+	uint32_t take_nr, change_nr;
+	struct dfs_ranges_turn turn;
+	bool names_page; /* its list of ranges has the page */
 	bool has_page, is_dirty, is_locked;
 };
 
@@ -28,6 +30,7 @@ struct site {
 	struct mapper mappers[NODE_NR];
 	uint64_t sum;
 	uint32_t rounds;
+	bool names_ranges; /* a node names the page only while it needs it */
 };
 
 static void
@@ -67,6 +70,8 @@ pages_changed(struct host *h, daos_obj_id_t oid, struct deleg_range range, uint6
 		m->taken_number = number;
 		m->take_nr++;
 		dc_sleep(sim_rand_below(m->site->sc.sim, SC_MS));
+	} else {
+		m->change_nr++;
 	}
 	while (m->is_locked)
 		dc_sleep(SC_MS / 10);
@@ -120,6 +125,50 @@ first_store(void *arg)
 	return watch_begin(m) ?: stored_tell(m);
 }
 
+static int
+turn_begin(void *arg)
+{
+	struct mapper *m = arg;
+
+	SC_CHECK(dfs_ranges_are_possible(m->obj) && dfs_ranges_begin(m->obj, &m->turn));
+	return 0;
+}
+
+/* The list always has the pages on both sides. */
+static int
+ranges_send(void *arg)
+{
+	struct mapper *m = arg;
+	const struct deleg_list list = {
+	    .nr = 2 + m->names_page,
+	    .v = {deleg_ref_of_range((struct deleg_range){0, page.off}),
+		  deleg_ref_of_range((struct deleg_range){page.end, UINT64_MAX}),
+		  deleg_ref_of_range(page)}};
+	struct dfs_take answer;
+
+	OK(dfs_ranges_send(m->obj, m->turn, &list, &answer));
+	SC_CHECK(answer.is_exclusive);
+	return 0;
+}
+
+static int
+ranges_name(struct mapper *m, bool has_page)
+{
+	m->names_page = has_page;
+	return turn_begin(m) ?: ranges_send(m);
+}
+
+static int
+watch_renew(void *arg)
+{
+	struct mapper *m = arg;
+
+	m->watch.needs_pages = true;
+	dfs_watch_end(m->host.dfs, &m->watch);
+	dc_sleep(100 * SC_MS);
+	return watch_begin(m);
+}
+
 /* Returns ENOENT if the page is not exclusive. */
 static int
 page_load(void *arg)
@@ -150,6 +199,11 @@ additions(void *arg)
 	for (uint32_t i = 0; i < m->site->rounds; i++) {
 		while (m->is_locked)
 			dc_sleep(SC_MS / 10);
+		if (!m->has_page && m->site->names_ranges) {
+			OK(ranges_name(m, false));
+			dc_sleep(sim_rand_below(m->site->sc.sim, SC_MS));
+			OK(ranges_name(m, true));
+		}
 		if (!m->has_page)
 			OK(page_load(m));
 		SC_CHECK(m->counter++ == m->site->sum++);
@@ -208,12 +262,13 @@ site_close(struct site *s)
 }
 
 static void
-additions_are_kept(uint64_t seed)
+additions_run(uint64_t seed, bool names_ranges)
 {
 	struct site *s = site_open(seed);
 	struct call calls[NODE_NR];
 
 	s->rounds = 100;
+	s->names_ranges = names_ranges;
 	for (uint32_t i = 0; i < NODE_NR; i++) {
 		calls[i] = (struct call){.fn = additions, .arg = &s->mappers[i]};
 		host_spawn(&s->mappers[i].host, &calls[i]);
@@ -221,6 +276,60 @@ additions_are_kept(uint64_t seed)
 	for (uint32_t i = 0; i < NODE_NR; i++)
 		OK(host_await(&s->mappers[i].host, &calls[i], 10));
 	SC_CHECK(s->sum == (uint64_t)NODE_NR * s->rounds && s->mappers[0].take_nr > s->rounds / 2);
+	site_close(s);
+}
+
+static void
+additions_are_kept(uint64_t seed)
+{
+	additions_run(seed, false);
+}
+
+static void
+additions_with_ranges(uint64_t seed)
+{
+	additions_run(seed, true);
+}
+
+/* Does the node hear of a change and a take of the page? It must hear of both or of neither. */
+static bool
+hears_of_page(struct site *s, struct mapper *m)
+{
+	struct mapper *writer = &s->mappers[0];
+
+	m->change_nr = m->take_nr = 0;
+	writer->has_page = false;
+	OK(host_run(&writer->host, stored_tell, writer));
+	OK(host_run(&writer->host, page_load, writer));
+	SC_CHECK(m->change_nr == m->take_nr);
+	return m->change_nr > 0;
+}
+
+static void
+ranges_select_events(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct mapper *m = &s->mappers[1];
+	struct dfs_ranges_turn first;
+
+	SC_CHECK(hears_of_page(s, m));
+	OK(host_run(&m->host, turn_begin, m));
+	OK(host_run(&m->host, ranges_send, m));
+	SC_CHECK(!hears_of_page(s, m) && hears_of_page(s, &s->mappers[2]));
+	first = m->turn;
+	m->names_page = true;
+	OK(host_run(&m->host, turn_begin, m));
+	OK(host_run(&m->host, ranges_send, m));
+	SC_CHECK(hears_of_page(s, m));
+
+	/* The first list arrives again: late, and after a new grant. */
+	m->turn = first;
+	m->names_page = false;
+	OK(host_run(&m->host, ranges_send, m));
+	SC_CHECK(hears_of_page(s, m));
+	OK(host_run(&m->host, watch_renew, m));
+	OK(host_run(&m->host, ranges_send, m));
+	SC_CHECK(hears_of_page(s, m));
 	site_close(s);
 }
 
@@ -257,6 +366,8 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {{"additions_are_kept", additions_are_kept},
+						 {"additions_with_ranges", additions_with_ranges},
+						 {"ranges_select_events", ranges_select_events},
 						 {"readers_share_again", readers_share_again},
 						 {"holder_is_paused", holder_is_paused},
 						 {NULL, NULL}};
