@@ -70,7 +70,8 @@ def random_state(seed, filling):
     for nr, rows in enumerate((9, 700, 5000)):
         base = noise(fill, (rows, 1001), rng.choice([torch.int16, torch.int32, torch.int64]))
         state[f"shared{nr}"] = {"base": base, "again": base, "rows": base[2:-2], "columns": base[:, 5::3], "transposed": base.t()}
-        state[f"own{nr}"] = {"transposed": noise(fill, (rows, 99), torch.float32).t(), "gaps": noise(fill, (rows, 200), torch.int16)[:, ::2],
+        state[f"own{nr}"] = {"transposed": noise(fill, (rows, 99), torch.float32).t(),
+                             "gaps": noise(fill, (rows, 200), torch.int16)[:, ::2],
                              "channels": noise(fill, (2, 3, rows, 20), torch.int32).contiguous(memory_format=torch.channels_last),
                              "conjugated": torch.complex(*noise(fill, (2, rows, 50), torch.int16).float()).conj(),
                              "on host": noise(fill, (rows, 300), torch.bfloat16, "cpu"),
