@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A batch job on DAOS: create a redundant container, mount it on the job's nodes, run an MPI program under the
+# A batch job on DAOS: create a container, mount it on the job's nodes, run an MPI program under the
 # interception library, verify what it wrote, and unmount. It also runs without a scheduler, on one machine.
 #
 #   job.sh [POOL [CONT]]      default: $DAOS_POOL or tank, and $DAOS_CONT or job-USER
@@ -41,16 +41,11 @@ if ! command -v $mpicc >/dev/null; then
 	export LD_LIBRARY_PATH=${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$mpich/lib64:$mpich/lib
 fi
 
-# With rd_fac:1 the files survive the loss of one server.
+# The container gets the pool's default redundancy.
 if daos container query "$DAOS_POOL" "$DAOS_CONT" >/dev/null 2>&1; then
 	echo "Using container $DAOS_CONT in pool $DAOS_POOL"
 else
-	rd_fac=1
-	if daos -j pool query "$DAOS_POOL" | grep -E '"total_engines": *1,' >/dev/null; then
-		echo "Pool $DAOS_POOL has one rank, so the files get no redundancy"
-		rd_fac=0
-	fi
-	daos container create --type=POSIX --properties=rd_fac:$rd_fac "$DAOS_POOL" "$DAOS_CONT"
+	daos container create --type=POSIX "$DAOS_POOL" "$DAOS_CONT"
 fi
 
 # Write-behind speeds up the programs that write through the mount.

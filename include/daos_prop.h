@@ -324,7 +324,7 @@ struct daos_prop_entry {
 #define DAOS_PROP_CO_LABEL_DEFAULT "container_label_not_set"
 #define DAOS_PROP_PO_LABEL_DEFAULT "pool_label_not_set"
 
-/** 1 to 127 of the characters a-z A-Z 0-9 . _ : - that do not read as a uuid. */
+/** 1 to 127 of the characters a-z A-Z 0-9 . _ : - that are not a UUID. They may begin with one. */
 static inline bool
 daos_label_is_valid(const char *label)
 {
@@ -339,7 +339,7 @@ daos_label_is_valid(const char *label)
 	for (i = 0; i < len; i++)
 		if (!isalnum((unsigned char)label[i]) && strchr("._:-", label[i]) == NULL)
 			return false;
-	return len < DAOS_UUID_STR_SIZE - 1 || !daos_is_valid_uuid_string(label, UUID_SST_NONE);
+	return len != DAOS_UUID_STR_SIZE - 1 || !daos_is_valid_uuid_string(label, UUID_SST_NONE);
 }
 
 #define DAOS_PROP_PO_DATA_THRESH_DEFAULT (1UL << 12)

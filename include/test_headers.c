@@ -70,13 +70,8 @@ test_labels(void **state)
 					   "0",
 					   "12345678-1234-1234-1234-1234567890a",
 					   "12345678-1234-1234-1234-12345678901g"};
-	static const char *const bad[] = {"",
-					  "a b",
-					  "a/b",
-					  "ä",
-					  "a@",
-					  "12345678-1234-1234-1234-123456789012",
-					  "12345678-1234-1234-1234-123456789012x"};
+	static const char *const bad[] = {"",  "a b", "a/b",
+					  "ä", "a@",  "12345678-1234-1234-1234-123456789012"};
 	char longest[DAOS_PROP_LABEL_MAX_LEN + 2];
 	size_t i;
 
@@ -84,6 +79,7 @@ test_labels(void **state)
 		assert_true(daos_label_is_valid(good[i]));
 	for (i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		assert_false(daos_label_is_valid(bad[i]));
+	assert_true(daos_label_is_valid("12345678-1234-1234-1234-123456789012x"));
 	assert_false(daos_label_is_valid(NULL));
 	memset(longest, 'x', sizeof(longest));
 	longest[DAOS_PROP_LABEL_MAX_LEN + 1] = '\0';

@@ -17,7 +17,7 @@ walk() { # walk COMMAND...: what stands below it
 	own=$(sed -n '/^Command Options:/,/^$/ { /^ /p }' <<<"$help")
 	[ -z "$own" ] || section+=$'\n'".SS $*"$'\n'$(sed -E 's/\\/\\e/g; s/^ +((-., )?--[^ ]+) +(.*)/.TP\n.B \1\n\\\&\3/; s/-/\\-/g' <<<"$own")
 	if [[ $page != *"$heading"* ]]; then for c in $(options_in <<<"$own"); do has "$c"; done; fi
-	below=$(sed -nE '/^(Available commands|Commands for repairs):/,/^$/ s/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help")
+	below=$(sed -nE '/^(Available commands|Commands [^:]*):/,/^$/ s/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help")
 	for c in $below; do
 		has "$c"
 		walk "$@" "$c"

@@ -457,7 +457,8 @@ copy_run(struct run *r)
 		copy_fail(&r->copy, &r->top.dir, "", "make the copy durable", rc);
 	mount_refresh(r);
 	charges_report(&r->copy, r->restores || copy_has_records(&r->copy));
-	return summary(r);
+	rc = summary(r);
+	return rc != 0 || r->restores ? rc : side_objects_check(r->ui, &r->src);
 }
 
 static int

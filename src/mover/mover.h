@@ -25,10 +25,10 @@ struct mover_options {
 	uint32_t part_idx, part_nr;  /* the first counts from 0; 0 and 1 without parts */
 	bool has_parts;
 	bool dry, verify, ignore_unsupported, keep_set_id, no_sign_request;
-	bool replace_newer;
-	bool full, force, check, accept_loss;                       /* of a backup */
-	bool final, ignore_links, ignore_snapshots, ignore_objects; /* of a move */
-	bool collects_findings; /* in the response, instead of telling each */
+	bool replace_newer, ignore_objects;
+	bool full, force, check, accept_loss;       /* of a backup */
+	bool final, ignore_links, ignore_snapshots; /* of a move */
+	bool collects_findings;                     /* in the response, instead of telling each */
 };
 
 enum mover_message { MOVER_ERROR, MOVER_WARNING, MOVER_NOTICE, MOVER_NOTE, MOVER_OUTPUT };

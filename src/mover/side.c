@@ -1,4 +1,5 @@
 /* From the text of --src or --dst to a file system and a path in it. */
+#include <inttypes.h>
 #include <daos/common.h>
 
 #include "mover/side.h"
@@ -24,6 +25,7 @@
 #include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"
 #include "proto/default_redundancy.h"
+#include "client/object/whole/unnamed.h"
 
 #define DIRECT_PREFIX "daos://"
 
@@ -737,4 +739,29 @@ handles_await(uint32_t *waited_ms)
 {
 	*waited_ms += HANDLES_PAUSE_MS;
 	return *waited_ms <= HANDLES_WAIT_MS && dc_sleep(HANDLES_PAUSE_MS * 1000000ULL) == 0;
+}
+
+int
+side_objects_check(struct ui *ui, const struct side *s)
+{
+	daos_obj_id_t oid;
+	int rc;
+
+	if (!s->is_root || !s->t.opened || s->mover->opt.ignore_objects)
+		return 0;
+	rc = dc_program_object_find(s->t.coh, s->fs.epoch ?: s->shown_epoch, &oid);
+	if (rc == -DER_NONEXIST)
+		return 0;
+	if (rc == 0)
+		return ui_fail(
+		    ui, -DER_NOTSUPPORTED,
+		    "the files are complete, but %s also has objects that no directory "
+		    "names, such as %" PRIu64 ".%" PRIu64
+		    "; `daos container clone` copies those, and --ignore-objects accepts "
+		    "that they are left out",
+		    s->text, oid.hi, oid.lo);
+	return ui_fail_der(ui, rc,
+			   "the files are complete, but the search for other objects in %s has "
+			   "failed; --ignore-objects skips it",
+			   s->text);
 }

@@ -62,6 +62,9 @@ int side_parse(struct mover *mover, const char *what, const char *text, bool ent
 int side_open_container(struct ui *ui, struct side *s, unsigned flags);
 /* Refuse a path that shows a snapshot, for a command that would take the present state. */
 int side_refuse_snapshot(struct ui *ui, const struct side *s);
+/* Fail if the side is a whole container with objects that no directory names, unless the user has
+ * accepted that. Call it after the files are copied. */
+int side_objects_check(struct ui *ui, const struct side *s);
 /* Refuse a path whose mounts are not known, for a command that must leave them out. */
 int side_mounts_require(struct ui *ui, const struct side *s);
 /* Find the snapshot of that container with this name or epoch. */

@@ -27,7 +27,7 @@ greedy_job_is_slowed() {
 	eventually top_has ".[0].job == \"4711\" and .[0].user == \"$user1@\" and .[0].bytes_per_second > 1e6 and length >= 3"
 	top_has ".[0].container == \"$user1\"" --by container
 	top_has ".[0].user == \"$user1@\"" --by user
-	top_has 'length == 1 and .[0].node != ""' --by node
+	top_has 'length == 1 and .[0].node != "" and .[0].name != null' --by node
 	eventually eval 'dmg system top | grep -F "<b>\"\\x1b[2J\\xff"'
 	[ "$(metric daos_job_bytes_per_second 4711)" -gt 0 ]
 

@@ -272,7 +272,7 @@ launch_options() {
 	local dir=/tmp/$pool/root script
 	daos container create --type=POSIX "$pool" brief
 	launch-dfuse.sh -t 2 "$pool:root" "$pool:brief" --read-only
-	[ "$(grep -c "^dfuse /tmp/$pool/[a-z]* fuse.daos ro," /proc/mounts)" = 2 ]
+	[ "$(grep -c "^dfuse:$pool/[a-z]* /tmp/$pool/[a-z]* fuse.daos ro," /proc/mounts)" = 2 ]
 	refuses "mounted already" launch-dfuse.sh "$pool:root"
 	clean-dfuse.sh "$pool:root" "$pool:brief"
 	daos container destroy "$pool" brief # dfuse has closed it

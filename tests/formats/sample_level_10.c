@@ -149,7 +149,7 @@ pool_make(struct replica *r)
 	create.uuid = bytes_of(pool_id);
 	create.label = "tank";
 	create.scm_bytes = create.nvme_bytes = 1 << 30;
-	cmd.features = features_of(FEATURE_OF_POOL);
+	cmd.features = features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_11;
 	cmd.ranks = (uint32_t[]){0};
 	cmd.n_ranks = 1;
 	cmd.blob = (ProtobufCBinaryData){props.len, props.data};

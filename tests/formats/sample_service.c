@@ -20,6 +20,7 @@
 #include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/records/kept.h"
 #include "tests/formats/sample.h"
+#include "proto/new_owner.h"
 
 static const char system_name[] = "sample_system";
 
@@ -519,6 +520,18 @@ keys_check(const struct state *st)
 	return 0;
 }
 
+static int
+helped_check(const struct state *st)
+{
+	const struct st_cont *cont = state_cont_by_label(state_pool_by_label(st, "tank"), "helped");
+
+	check(prop_num(&cont->props, PROP_CO_NEW_OWNER, 0) % NEW_OWNER_STEP == NEW_OWNER_USER);
+	check(access_owner_admits(&cont->props, "bin@"));
+	check(!access_owner_admits(&cont->props, "daemon@"));
+	check(access_perms(&cont->props, true, &(struct access_who){.user = "daemon@"}) != 0);
+	return 0;
+}
+
 int co_fn
 copies_check(struct dev_dir *dir, struct xs *xs)
 {
@@ -546,6 +559,10 @@ copies_check(struct dev_dir *dir, struct xs *xs)
 	check_rc(sealed_read(&a, xs, dir, "backup.keys", &rec__image__descriptor, &image), 0);
 	check_rc(image_state(image, &st), 0);
 	check_rc(keys_check(st), 0);
+	state_destroy(st);
+	check_rc(sealed_read(&a, xs, dir, "backup.helped", &rec__image__descriptor, &image), 0);
+	check_rc(image_state(image, &st), 0);
+	check_rc(helped_check(st), 0);
 	state_destroy(st);
 	check_rc(sealed_read(&a, xs, dir, "backup.converted", &rec__image__descriptor, &image), 0);
 	check_rc(image_state(image, &st), 0);

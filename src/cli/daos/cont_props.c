@@ -7,8 +7,10 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/props/props.h"
+#include "toolkit/cmdline/units.h"
 #include "client/common/schedule_text.h"
 #include "proto/undelete.h"
+#include "proto/snap_schedule.h"
 
 static const struct prop_row rows[] = {
     {DAOS_PROP_CO_ACL, "Access Control List", false},
@@ -73,6 +75,12 @@ cont_health_name(uint64_t status)
 	return st.dcs_status == DAOS_PROP_CO_HEALTHY ? "HEALTHY" : "UNCLEAN";
 }
 
+void
+cont_props_help(void)
+{
+	props_help(&table);
+}
+
 /* --- reading --------------------------------------------------------------------------------- */
 
 /* flag: PROP_CREATE or PROP_SET */
@@ -101,6 +109,7 @@ static int
 pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entry *e)
 {
 	const struct prop_desc *desc;
+	uint32_t months;
 	char *value;
 	int rc = props_split(cli, pair, &value);
 
@@ -126,8 +135,23 @@ pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entr
 	if (!prop_num_is_done(desc, e->dpe_val))
 		return cli_fail(cli, -DER_NOTSUPPORTED, "%s:%s is not supported", desc->name,
 				value);
+	months =
+	    desc->type == PROP_CO_SNAP_SCHEDULE ? schedule_count(e->dpe_val, SCHEDULE_MONTH) : 0;
+	if (months != 0 && strcasestr(value, "mo") == NULL)
+		return cli_fail(cli, -DER_INVAL,
+				"snap_schedule has no unit m; write %umin for minutes, or %umo for "
+				"months",
+				months, months);
 	props_value_tell(cli, desc, value, e->dpe_val);
 	return 0;
+}
+
+static bool
+is_turned_off(daos_prop_t *prop, uint32_t type)
+{
+	const struct daos_prop_entry *e = daos_prop_entry_get(prop, type);
+
+	return e != NULL && e->dpe_val == 0;
 }
 
 int
@@ -157,6 +181,9 @@ cont_props_parse(struct cli *cli, const char *text, bool set_prop, daos_prop_t *
 	for (i = 0; rc == 0 && i + 1 < nr; i++)
 		if (prop->dpp_entries[i].dpe_type == prop->dpp_entries[nr - 1].dpe_type)
 			rc = cli_fail(cli, 0, "a property is given twice in \"%s\"", text);
+	if (rc == 0 && is_turned_off(prop, DAOS_PROP_CO_CSUM_SERVER_VERIFY) &&
+	    !is_turned_off(prop, DAOS_PROP_CO_CSUM))
+		cli_warn(cli, "srv_cksum stays on unless the container has cksum:off");
 	if (rc == 0 && nr == 0)
 		rc = cli_fail(cli, 0, "no property is given");
 	if (rc != 0)

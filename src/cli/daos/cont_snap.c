@@ -299,6 +299,11 @@ rollback_fail(struct cli *cli, int rc, struct target *t, const struct rollback_c
 		return cli_fail_der(
 		    cli, rc, "failed to roll back container %s to the end; repeat the command",
 		    cont);
+	if (c->cannot_keep)
+		return cli_fail_der(cli, rc,
+				    "failed to roll back container %s, which is unchanged: no "
+				    "snapshot of its present state can be taken",
+				    cont);
 	if (rc == -DER_BUSY)
 		return rollback_busy(cli, t);
 	if (rc == -DER_DATA_LOSS)
@@ -347,6 +352,24 @@ rollback_checked(const struct target *t, daos_epoch_t epoch, unsigned flags,
 		   ?: dc_cont_rollback(t->coh, epoch, flags | ROLLBACK_INTACT, rollback_tell, w);
 }
 
+/* Name the snapshot of the former state, or the option that does without it. */
+static void
+kept_tell(struct cli *cli, const struct target *t, unsigned flags, const struct rollback_count *c)
+{
+	if (c->kept[0] != '\0') {
+		fprintf(cli_out(cli),
+			"Snapshot %s has the state before the rollback. To free its space, run "
+			"`daos container destroy-snap %s %s --snap=%s`\n",
+			c->kept, t->pool, t->cont, c->kept);
+		cli_respond(cli, json_pack("{s:s}", "snapshot", c->kept));
+	} else if ((flags & ROLLBACK_KEEPS) != 0 && c->excess.kind != NULL && !c->excess.files) {
+		cli_explain(cli,
+			    "; it may fit with --no-snapshot, which gives up the present state");
+	} else if (c->cannot_keep) {
+		cli_explain(cli, "; --no-snapshot gives up the present state instead");
+	}
+}
+
 static int
 rollback_end(struct cli *cli, struct target *t, unsigned flags)
 {
@@ -361,7 +384,7 @@ int
 run_rollback(struct cli *cli)
 {
 	const char *name = cli_value(cli, "snap"), *epc = cli_value(cli, "epc");
-	const unsigned flags = cli_flag(cli, "force") ? ROLLBACK_FORCE : 0;
+	unsigned flags = cli_flag(cli, "force") ? ROLLBACK_FORCE : 0;
 	const bool accepts = cli_flag(cli, "accept-mixed");
 	struct target t = {0};
 	uint64_t epoch = 0;
@@ -387,8 +410,12 @@ run_rollback(struct cli *cli)
 		rc = rollback_end(cli, &t, flags | ROLLBACK_ACCEPTS);
 	} else if (rc == 0) {
 		struct rollback_watch w = {.progress = progress_begin(cli, counting, "objects")};
+		uint64_t interrupted = 0;
 		bool has_older;
 
+		(void)cont_number_get(t.coh, PROP_CO_ROLLBACK, &interrupted);
+		if (interrupted == 0 && !cli_flag(cli, "no-snapshot"))
+			flags |= ROLLBACK_KEEPS;
 		rc = rollback_checked(&t, epoch, flags | ROLLBACK_STAYS, &w, &has_older);
 		progress_clear(&w.progress);
 		if (rc == 0 && has_older)
@@ -406,6 +433,7 @@ run_rollback(struct cli *cli)
 			rc = times_roll_back(ui_of(cli), &t, epoch);
 			rc = rollback_end(cli, &t, 0) ?: rc;
 		}
+		kept_tell(cli, &t, flags, &w.last);
 	}
 	target_close(&t);
 	return rc;

@@ -29,6 +29,7 @@ int oclass_value(struct cli *cli, const char *opt, daos_oclass_id_t *ret);
 /* "name:value,..." added to prop's entries; settable: those of set-prop (label, status) instead of
  * create's. */
 int cont_props_parse(struct cli *cli, const char *text, bool set_prop, daos_prop_t **ret_prop);
+void cont_props_help(void);
 /* Print those named in names ("all", NULL or "": all) and respond in JSON. prop may be NULL.
  * more: further rows, from quota_props_get(); taken. unreadable: see health_warn_unreadable(). */
 int cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names,

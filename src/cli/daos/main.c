@@ -19,6 +19,7 @@
 #include "toolkit/cmdline/address.h"
 #include "toolkit/cmdline/units.h"
 #include "client/core/advice.h"
+#include "client/duns/snapshot.h"
 
 /* --- targets --- */
 
@@ -56,6 +57,10 @@ take_path(struct cli *cli, struct target *t, const char *path)
 		rc = path_to_container(path, &attr);
 	if (rc == ENOENT && t->path_may_be_new)
 		rc = resolve_by_parent(path, &attr);
+	if (rc == 0 && cli_changes_whole_container(cli) && path_shows_snapshot(path)) {
+		duns_destroy_attr(&attr);
+		rc = EXDEV;
+	}
 	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s", path, place_error_text(rc));
 	if (rc == EXDEV || (rc == EINVAL && path_is_url(path) && strchr(path, '@') != NULL))
@@ -113,21 +118,6 @@ target_pool(struct cli *cli, struct target *t)
 	return take_name(cli, t, "pool", "pool", t->pool, sizeof(t->pool));
 }
 
-/* Whoever names a directory might expect these to change only that. */
-static bool
-changes_whole_container(const struct cli *cli, const struct target *t)
-{
-	static const char *const names[] = {
-	    "del-attr",  "delete-acl", "destroy",       "destroy-snap", "evict",
-	    "fix-root",  "fix-sb",     "overwrite-acl", "rollback",     "set-attr",
-	    "set-owner", "set-prop",   "update-acl",    "upgrade"};
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (strcmp(cli_command(cli), names[i]) == 0)
-			return !t->path_may_be_new; /* as in `filesystem set-attr` */
-	return cli_flag(cli, "flags");              /* of `filesystem check` */
-}
-
 static bool
 is_below_top(const struct target *t)
 {
@@ -139,7 +129,7 @@ target_cont(struct cli *cli, struct target *t)
 {
 	int rc = target_pool(cli, t);
 
-	if (rc == 0 && is_below_top(t) && changes_whole_container(cli, t))
+	if (rc == 0 && is_below_top(t) && cli_changes_whole_container(cli))
 		return address_fail_below_top(cli, cli_value(cli, "path"));
 	if (rc != 0 || t->cont[0] != '\0')
 		return rc;

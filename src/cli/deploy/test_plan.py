@@ -618,6 +618,12 @@ class Plans(unittest.TestCase):
         for more, interface in ({}, "lo"), ({"status_page": "any"}, "eth0"), ({"server_options": {"telemetry_port": 9000}}, "lo"):
             self.assertEqual(self.config(self.plan(**more), "s1")["telemetry_iface"], interface)
 
+    def test_prometheus_gets_no_status_page(self):
+        for page in None, "off":
+            config = self.config(self.plan(metrics="any", status_page=page), "s1")
+            self.assertEqual((config["telemetry_iface"], config["status_page"]), ("eth0", page or "loopback"))
+            self.assertNotIn("telemetry_owners", config)
+
     def test_a_plain_fabric_is_named(self):
         self.assertNotIn("encrypt", str(self.plan()["notes"]))
         for survey in self.hosts.values():

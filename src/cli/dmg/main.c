@@ -12,6 +12,7 @@
 #include "cli/dmg/dmg.h"
 #include "toolkit/cmdline/address.h"
 #include "toolkit/control/conf.h"
+#include "client/duns/snapshot.h"
 
 int
 dmg_ranks_opt(struct cli *cli, json_t **ret)
@@ -113,7 +114,7 @@ static const struct cli_opt global_opts[] = {
 };
 static const struct cli_cmd cmds[] = {
     {"check", NULL, "the system checker of DAOS, which does not exist here", NULL, NULL,
-     dmg_check_cmds, NULL, 0, 0},
+     dmg_check_cmds, NULL, 0, 0, .section = CLI_FOR_SCRIPTS},
     {"config", "cfg", "configuration of the servers", NULL, NULL, dmg_config_cmds, NULL, 0, 0},
     {"container", "cont", "containers of any pool", NULL, NULL, dmg_cont_cmds, NULL, 0, 0},
     {"network", "net", "network of the servers", NULL, NULL, dmg_network_cmds, NULL, 0, 0},
@@ -136,6 +137,10 @@ resolve(struct cli *cli, const char *path, struct cli_address *ret)
 {
 	char value[256] = "";
 
+	if (path_shows_snapshot(path))
+		return cli_fail(cli, -DER_INVAL,
+				"%s leads into snapshots, and %s takes the container itself", path,
+				cli_command(cli));
 	if (getxattr(path, "user.daos", value, sizeof(value) - 1) < 0 && errno != ENODATA &&
 	    errno != ENOTSUP)
 		return cli_fail_errno(cli, errno, "%s", path);
@@ -147,6 +152,28 @@ resolve(struct cli *cli, const char *path, struct cli_address *ret)
 	return 0;
 }
 
+/* They work in this order in a system with the pool "tank" and its container "home". */
+static const char *const examples[] = {
+    "dmg storage format",
+    "dmg storage query usage",
+    "dmg system query -v",
+    "dmg system top --by user",
+    "dmg system history --pool tank",
+    "dmg pool create --size 1GB lab",
+    "dmg pool list -v",
+    "dmg pool query lab",
+    "dmg pool update-acl lab --entry A:G:users@:rc",
+    "dmg pool set-prop lab keep_destroyed:7d",
+    "dmg pool set-quota lab --default --size 100GB",
+    "dmg pool list-quotas tank",
+    "dmg pool destroy lab",
+    "dmg container update-acl tank home --entry A::backup@:rt",
+    "dmg container delete-acl tank home --principal u:backup@",
+    "dmg system stop",
+    "dmg system start",
+    NULL,
+};
+
 static const struct cli_tool tool = {
     .name = "dmg",
     .title = "DAOS Admin Tool",
@@ -155,6 +182,7 @@ static const struct cli_tool tool = {
     .cmds = cmds,
     .begin = begin,
     .resolve = resolve,
+    .examples = examples,
     .end = end,
 };
 

@@ -25,6 +25,7 @@ static const struct column {
     {"Pool", "pool", AS_NAME},
     {"Container", "container", AS_NAME},
     {"Node", "node", AS_NAME},
+    {"Name", "name", AS_NAME},
     {"Requests/s", "requests_per_second", AS_NUMBER},
     {"Bytes/s", "bytes_per_second", AS_BYTES},
     {"Wait", "wait_seconds", AS_TIME},

@@ -227,6 +227,8 @@ mount_obstacle() { # prints why this process cannot mount, as far as that is kno
 		echo "mounting needs the capability CAP_SYS_ADMIN: start the container with --cap-add SYS_ADMIN"
 	elif [ "$EUID" != 0 ] && grep -q '^NoNewPrivs:\s*1' /proc/self/status; then
 		echo "fusermount3 cannot gain the right to mount, because this process has no_new_privs: run it as root, or without that setting"
+	elif ! id -un >/dev/null 2>&1 && [ "$EUID" != 0 ]; then
+		echo "fusermount3 needs a name for the user id $EUID: add one to /etc/passwd"
 	fi
 }
 nearest() { # nearest DIR: prints it, or the nearest path above it that exists

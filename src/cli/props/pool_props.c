@@ -41,6 +41,12 @@ static const struct prop_row rows[] = {
 };
 static const struct prop_table table = {true, rows, sizeof(rows) / sizeof(rows[0])};
 
+void
+pool_props_help(void)
+{
+	props_help(&table);
+}
+
 /* --- reading --------------------------------------------------------------------------------- */
 
 static int

@@ -130,11 +130,59 @@ props_bad_value(struct cli *cli, const struct prop_desc *desc, const char *value
 				 desc->multiple);
 }
 
+static bool
+has_no_effect(uint32_t type)
+{
+	switch (type) {
+	case DAOS_PROP_PO_EC_PDA:
+	case DAOS_PROP_PO_RP_PDA:
+	case DAOS_PROP_PO_PERF_DOMAIN:
+	case DAOS_PROP_PO_REINT_MODE:
+	case DAOS_PROP_PO_SVC_OPS_ENABLED:
+	case DAOS_PROP_PO_SVC_OPS_ENTRY_AGE:
+	case DAOS_PROP_CO_EC_PDA:
+	case DAOS_PROP_CO_RP_PDA:
+	case DAOS_PROP_CO_PERF_DOMAIN:
+	case DAOS_PROP_CO_COMPRESS:
+	case DAOS_PROP_CO_DEDUP:
+	case DAOS_PROP_CO_DEDUP_THRESHOLD:
+		return true;
+	default:
+		return false;
+	}
+}
+
+static void
+names_print(const struct prop_table *t, bool without_effect, const char *title)
+{
+	enum { LINE_LEN = 80 };
+	int column = LINE_LEN;
+
+	printf("\n%s:", title);
+	for (size_t i = 0; i < t->nr; i++) {
+		const struct prop_desc *desc = prop_desc_of(t->rows[i].type);
+
+		if ((desc->flags & (PROP_CREATE | PROP_SET)) == 0 ||
+		    has_no_effect(desc->type) != without_effect)
+			continue;
+		if (column + (int)strlen(desc->name) >= LINE_LEN)
+			column = printf("\n ");
+		column += printf(" %s", desc->name);
+	}
+	putchar('\n');
+}
+
+void
+props_help(const struct prop_table *t)
+{
+	names_print(t, false, "Properties");
+	names_print(t, true, "Properties that exist only for scripts of DAOS, and have no effect");
+}
+
 static void
 schedule_tell(const struct cli *cli, const char *text, uint64_t schedule)
 {
 	static const char *const periods[] = {"minute", "hour", "day", "week", "month"};
-	const uint32_t months = schedule_count(schedule, SCHEDULE_MONTH);
 	const char *separator = "";
 
 	fprintf(cli_notes(cli), "NOTE: %s: snap_schedule %s means ", cli_tool(cli)->name, text);
@@ -148,11 +196,6 @@ schedule_tell(const struct cli *cli, const char *text, uint64_t schedule)
 		separator = "; ";
 	}
 	fputc('\n', cli_notes(cli));
-	if (months != 0 && strcasestr(text, "mo") == NULL)
-		cli_warn(
-		    cli,
-		    "in snap_schedule, m means months; write %umin for minutes, or %umo for months",
-		    months, months);
 }
 
 void
@@ -164,8 +207,6 @@ props_value_tell(const struct cli *cli, const struct prop_desc *desc, const char
 	else if (desc->type == PROP_PO_KEEP_DESTROYED && val != 0) /* 12m may be meant as a year */
 		cli_time_tell(cli, desc->name, text, (double)val,
 			      text[strlen(text) - 1] == 'm' ? 3600 : 60);
-	else if (desc->type == DAOS_PROP_CO_CSUM_SERVER_VERIFY && val == DAOS_PROP_CO_CSUM_SV_OFF)
-		cli_warn(cli, "srv_cksum stays on unless the container has cksum:off");
 	else if (desc->flags & PROP_SECONDS)
 		cli_time_tell(cli, desc->name, text, (double)val,
 			      desc->type == DAOS_PROP_PO_SCRUB_FREQ ? 3600 : 0);

@@ -29,6 +29,9 @@ bool props_wanted(const struct prop_table *t, const struct prop_row *row, const 
 /* An error if the list has a name that the table has not. */
 int props_check(struct cli *cli, const struct prop_table *t, const char *names);
 
+/* Print the names for --help, with those apart that have no effect. */
+void props_help(const struct prop_table *t);
+
 /* Cut "name:value" in two. Reports errors. */
 int props_split(struct cli *cli, char *pair, char **ret_value);
 /* Reports that the value is not one of the property's. */
@@ -42,6 +45,7 @@ json_t *props_num_json(const struct prop_row *row, uint64_t val, char *text, siz
 
 /* --- of pools --- */
 
+void pool_props_help(void);
 /* "name:value,..." to [{type, num | str}] for the management API. Reports errors itself. */
 int pool_props_parse(struct cli *cli, const char *text, json_t **ret_props);
 /* The answer of pool-get-prop, those named in names (see props_wanted); responds in JSON. */

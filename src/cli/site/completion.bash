@@ -5,7 +5,7 @@
 # Print "NAME ALIAS..." for each subcommand in the help text on standard input.
 _daos_subcommands() {
 	sed -nE -e 's/^  daos-local ([a-z]+).*/\1/p' \
-		-e '/^(Available commands|Commands for repairs):/,/^$/ { s/^  ([a-z][a-z0-9-]*) .*\(aliases: (.*)\)$/\1 \2/p; s/^  ([a-z][a-z0-9-]*) .*/\1/p; }' | tr -d ,
+		-e '/^(Available commands|Commands [^:]*):/,/^$/ { s/^  ([a-z][a-z0-9-]*) .*\(aliases: (.*)\)$/\1 \2/p; s/^  ([a-z][a-z0-9-]*) .*/\1/p; }' | tr -d ,
 }
 
 _daos_complete() {

@@ -7,7 +7,7 @@
 
 #include <daos_errno.h>
 
-static const char *const unit_names[SCHEDULE_UNIT_NR] = {"min", "h", "d", "w", "m"};
+static const char *const unit_names[SCHEDULE_UNIT_NR] = {"min", "h", "d", "w", "mo"};
 
 static bool
 is_word(const char *text, size_t len, const char *word)
@@ -26,7 +26,7 @@ term_parse(const char *text, size_t len, uint64_t *schedule)
 		count = 10 * count + (text[at] - '0');
 	for (uint32_t unit = 0; unit < SCHEDULE_UNIT_NR; unit++) {
 		if (!is_word(text + at, len - at, unit_names[unit]) &&
-		    !(unit == SCHEDULE_MONTH && is_word(text + at, len - at, "mo")))
+		    !(unit == SCHEDULE_MONTH && is_word(text + at, len - at, "m")))
 			continue;
 		if (count == 0 || count > SCHEDULE_KEEP_MAX || schedule_count(*schedule, unit) != 0)
 			return false;

@@ -411,7 +411,7 @@ test_schedules(void **state)
 {
 	static const char *const good[][2] = {{"24h+7d+4w", "24h+7d+4w"},
 					      {"OFF", "off"},
-					      {"12M+5min", "5min+12m"},
+					      {"12M+5min", "5min+12mo"},
 					      {"1000h+1000d", "1000h+1000d"}};
 	static const char *const bad[] = {
 	    "",     "24",     "h",     "0h",          "24h+",

@@ -64,6 +64,9 @@ struct cont {
 	_Atomic uint64_t user_projects[CONT_USER_SLOTS];
 	_Atomic uint64_t users_until_ns; /* monotonic: when those slots expire */
 	_Atomic uint8_t excess;          /* dc_cont_exceed() */
+	/* For its refusal: the last class that a program has named and that is too weak. The low
+	 * half is what its ids store, with the number of groups in place of X. */
+	_Atomic uint64_t weak_class;
 	uint32_t redun_lvl;
 	uint32_t csum_type;
 	uint32_t csum_chunk; /* bytes under one checksum */
@@ -119,6 +122,8 @@ cont_class_fac(const struct cont *cont)
 
 /* Is there a snapshot of this epoch? -DER_NONEXIST. */
 int co_fn cont_snap_find(struct op *op, struct cont *cont, uint64_t epoch);
+int co_fn cont_snap_create(struct op *op, struct cont *cont, const char *name, uint64_t *ret_epoch);
+int co_fn cont_snap_destroy(struct op *op, struct cont *cont, daos_epoch_range_t range);
 
 /* Renews a capability whose half life is over or that the agent doubts, unless somebody is at it.
  * -DER_NO_HDL: the handle was evicted. An operation that is bound to a session gets the capability

@@ -27,8 +27,8 @@ struct snap_create_args {
 	char name[DAOS_SNAPSHOT_MAX_LEN];
 };
 
-static int co_fn
-snap_create(struct op *op, struct cont *cont, struct snap_create_args *args)
+int co_fn
+cont_snap_create(struct op *op, struct cont *cont, const char *name, uint64_t *ret_epoch)
 {
 	Mgmt__ContSnapCreateReq req = MGMT__CONT_SNAP_CREATE_REQ__INIT;
 	Mgmt__ContSnapCreateRep *rep = NULL;
@@ -36,7 +36,7 @@ snap_create(struct op *op, struct cont *cont, struct snap_create_args *args)
 
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
-	req.name = args->name;
+	req.name = (char *)name;
 	rc = cont_request(op, cont,
 			  &(struct ms_request){.opc = OPC_MS_CONT_SNAP_CREATE,
 					       .msg = &req.base,
@@ -45,7 +45,7 @@ snap_create(struct op *op, struct cont *cont, struct snap_create_args *args)
 					       .ret_rep = &rep});
 	if (rc != 0)
 		return rc;
-	*args->epoch = rep->epoch;
+	*ret_epoch = rep->epoch;
 	/* What this client writes from now on is behind it. */
 	client_hlc_note(op->ctx->client, rep->epoch);
 	mgmt__cont_snap_create_rep__free_unpacked(rep, NULL);
@@ -58,7 +58,7 @@ snap_create_op(struct op *op, void *arg)
 	struct snap_create_args *args = arg;
 	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	return cont != NULL ? snap_create(op, cont, args) : -DER_NO_HDL;
+	return cont != NULL ? cont_snap_create(op, cont, args->name, args->epoch) : -DER_NO_HDL;
 }
 
 int
@@ -206,22 +206,27 @@ struct snap_destroy_args {
 	daos_epoch_range_t epr;
 };
 
+int co_fn
+cont_snap_destroy(struct op *op, struct cont *cont, daos_epoch_range_t range)
+{
+	Mgmt__ContSnapDestroyReq req = MGMT__CONT_SNAP_DESTROY_REQ__INIT;
+
+	req.pool = msg_uuid(cont->pool->uuid);
+	req.cont_handle = msg_uuid(cont->handle);
+	req.lo = range.epr_lo;
+	req.hi = range.epr_hi;
+	return cont_request(
+	    op, cont,
+	    &(struct ms_request){.opc = OPC_MS_CONT_SNAP_DESTROY, .msg = &req.base, .id = &req.id});
+}
+
 static int co_fn
 snap_destroy_op(struct op *op, void *arg)
 {
 	struct snap_destroy_args *args = arg;
-	Mgmt__ContSnapDestroyReq req = MGMT__CONT_SNAP_DESTROY_REQ__INIT;
 	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	req.pool = msg_uuid(cont->pool->uuid);
-	req.cont_handle = msg_uuid(cont->handle);
-	req.lo = args->epr.epr_lo;
-	req.hi = args->epr.epr_hi;
-	return cont_request(
-	    op, cont,
-	    &(struct ms_request){.opc = OPC_MS_CONT_SNAP_DESTROY, .msg = &req.base, .id = &req.id});
+	return cont != NULL ? cont_snap_destroy(op, cont, args->epr) : -DER_NO_HDL;
 }
 
 int

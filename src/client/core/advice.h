@@ -34,6 +34,9 @@ agent_advice(int der)
 		return "; the certificate of daos_agent has expired, or it or the server's is "
 		       "wrong: "
 		       "the agent's log names the file";
+	case -DER_NO_CERT:
+		return "; the server has turned daos_agent away: allow_insecure must be the same "
+		       "in daos_agent.yml and daos_server.yml";
 	case -DER_NO_SERVICE:
 		return "; the management service does not answer: `dmg system query` shows its "
 		       "ranks, `dmg system start` starts them";

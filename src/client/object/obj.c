@@ -103,13 +103,16 @@ static int
 class_refuse(const struct obj *obj, bool may_exist)
 {
 	char name[MAX_OBJ_CLASS_NAME_LEN], why[DC_REFUSAL_LEN];
+	const daos_oclass_id_t stored = daos_obj_id2class(obj->oid);
+	const uint64_t weak = obj->cont->weak_class;
+	const bool is_new = (uint32_t)weak == stored;
 
-	(void)oclass_to_name(daos_obj_id2class(obj->oid), name);
+	(void)oclass_to_name(is_new ? (daos_oclass_id_t)(weak >> 32) : stored, name);
 	snprintf(why, sizeof(why),
 		 "object class %s tolerates fewer failures than the container's rd_fac %u; choose "
 		 "another class or none, or create a container with rd_fac:0%s",
 		 name, obj->cont->redun_fac,
-		 !may_exist ? ""
+		 !may_exist || is_new ? ""
 		 : usage_is_directory(obj->oid)
 		     ? ". Remove a directory of this class, and make it again"
 		 : daos_obj_id2type(obj->oid) == DAOS_OT_ARRAY_BYTE

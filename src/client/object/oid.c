@@ -190,6 +190,8 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 {
 	struct client *client = client_default();
 	CONT_PIN(cont, client, coh);
+	const daos_oclass_id_t named = cid;
+	struct oclass_shape shape;
 	int rc;
 
 	if (client == NULL)
@@ -201,6 +203,10 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 	cid = cont->narrows ? dc_class_narrow(coh, cid) : cid;
 	MAP_PIN(map, cont->pool);
 	rc = oid_class(cont, map, type, hints, &cid);
+	if (rc == 0 && named != OC_UNKNOWN && cont->redun_fac > 0 &&
+	    oclass_shape(map, cid, cont->place_flags, &shape) == 0 &&
+	    shape.group_size - shape.data_nr < cont->redun_fac)
+		cont->weak_class = (uint64_t)named << 32 | cid;
 	if (rc != 0)
 		refused_log(cont, map, type, hints, cid, rc);
 	if (rc == 0)

@@ -472,7 +472,7 @@ backup_run(struct backup *b)
 	lock_release(b, &lock);
 	if (b->dst.in_mount)
 		mount_look_again(b->dst.local);
-	return rc != 0 ? rc : summary(b);
+	return rc ?: summary(b) ?: side_objects_check(b->ui, &b->src);
 }
 
 int

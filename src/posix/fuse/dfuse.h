@@ -93,7 +93,7 @@ struct dfuse_conf {
 	bool no_links;        /* a link to another container shows as a plain directory */
 	bool keeps_handles;   /* the libraries of all users open the container themselves */
 	uint32_t wait_s;      /* for the agent and the servers, before mounting */
-	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
+	const char *source;   /* as the table of mounts shows it; NULL: dfuse:POOL/CONTAINER */
 	char *kernel_options; /* further words of -o, escaped for libfuse; may be NULL */
 	bool exported;        /* it stores hints for file handles */
 	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;

@@ -104,8 +104,11 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 		 d->conf.multi_user ? ",allow_other" : "", d->conf.no_atime ? ",noatime" : "");
 	fuse_opt_add_arg(&args, "dfuse");
 	fuse_opt_add_arg(&args, opts);
-	snprintf(opts, sizeof(opts), "-ofsname=%s",
-		 d->conf.source != NULL ? d->conf.source : "dfuse");
+	if (d->conf.source == NULL && d->conf.pool != NULL)
+		snprintf(opts, sizeof(opts), "-ofsname=dfuse:%s/%s", d->conf.pool,
+			 d->conf.cont ?: "");
+	else
+		snprintf(opts, sizeof(opts), "-ofsname=%s", d->conf.source ?: "dfuse");
 	if (fuse_opt_add_opt_escaped(&source, opts) == 0 &&
 	    (d->conf.kernel_options == NULL ||
 	     fuse_opt_add_opt(&source, d->conf.kernel_options) == 0) &&

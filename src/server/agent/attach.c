@@ -155,7 +155,7 @@ info_fetch(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, struct mac
 	}
 	/* -DER_NO_SERVICE: a daos_server is there, the management service is not */
 	return rc == -DER_NO_SERVICE || rc == -DER_NOTSUPPORTED || rc == -DER_BAD_CERT ||
-		       rc == -DER_NO_PERM
+		       rc == -DER_NO_PERM || rc == -DER_NO_CERT
 		   ? rc
 		   : -DER_UNREACH;
 }

@@ -292,16 +292,42 @@ await_format(struct sup *sup, struct child *c, const char *why)
 	c->start_at_ms = 0;
 }
 
+bool
+sup_knows_system(struct sup *sup)
+{
+	struct peers_view others;
+	bool knows;
+
+	peers_view(sup->c.peers, &others);
+	knows = others.member[0] != '\0';
+	pthread_mutex_lock(&sup->lock);
+	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
+		knows |= c->pub.rank != MGMT_RANK_NONE;
+	pthread_mutex_unlock(&sup->lock);
+	return knows;
+}
+
+/* An automatic format cannot ask the service for its level, so it signs only in a new system. */
+static bool
+is_surely_new(struct sup *sup)
+{
+	struct peers_view others;
+
+	peers_view(sup->c.peers, &others);
+	return others.silent[0] == '\0' && !sup_knows_system(sup);
+}
+
 /* False: the engine cannot start, and its state says why. */
 static bool
 storage_prepare(struct sup *sup, struct child *c)
 {
 	const struct conf_engine *e = c->conf;
 	char why[CONF_ERR_LEN];
-	struct format_opts opts;
+	struct format_opts opts = {.signs = !storage_formatted(e->scm_dir) && is_surely_new(sup)};
 
 	pthread_mutex_lock(&sup->lock);
-	opts = c->opts;
+	if (c->may_format)
+		opts = c->opts;
 	pthread_mutex_unlock(&sup->lock);
 	if (storage_state(e, why) != STORAGE_READY &&
 	    storage_format(sup->c.conf, e, opts, why) != 0) {

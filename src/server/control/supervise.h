@@ -80,5 +80,7 @@ void sup_kill(struct sup *sup, uint32_t idx, int pid);
  * returns how many. If one would be refused, none begins: the result is negative, and err says why.
  */
 int sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN]);
+/* Tell whether an engine of this server, or another listed server, belongs to a system. */
+bool sup_knows_system(struct sup *sup);
 
 #endif

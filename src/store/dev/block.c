@@ -463,13 +463,14 @@ device_open(const char *path, bool read_only, int *ret_fd, uint64_t *ret_unit_nr
 }
 
 int
-dev_block_format(const char *path, const struct dev_block_id *id)
+dev_block_format(const char *path, const struct dev_block_id *id, bool with_signature)
 {
 	CLEANUP(close_fdp)
 	int fd = -1;
 	struct block_extent labels = {.nr = BLOCK_LABEL_UNITS};
 	struct block_label label = {.seq = (uint64_t)id->generation << BLOCK_GENERATION_SHIFT,
-				    .used_nr = BLOCK_LABEL_UNITS};
+				    .used_nr = BLOCK_LABEL_UNITS,
+				    .has_signature = with_signature};
 	int rc = dev_signatures_wipe(path);
 
 	if (rc == 0)
@@ -483,16 +484,23 @@ dev_block_format(const char *path, const struct dev_block_id *id)
 }
 
 static bool
+is_own_signature(const struct dev_signature *sig)
+{
+	return strcmp(sig->type, BLOCK_SIGNATURE_TYPE) == 0 &&
+	       strcmp(sig->label, BLOCK_SIGNATURE_LABEL) == 0;
+}
+
+static bool
 outside_label(const struct dev_signature *sig, void *arg)
 {
-	return !block_label_covers(arg, sig->off, false);
+	return !is_own_signature(sig) && !block_label_covers(arg, sig->off, false);
 }
 
 /* Users may store anything, such as disk images, and it stays when their pool is destroyed. */
 static bool
 outside_files(const struct dev_signature *sig, void *arg)
 {
-	return !block_label_covers(arg, sig->off, true);
+	return !is_own_signature(sig) && !block_label_covers(arg, sig->off, true);
 }
 
 static void

@@ -14,9 +14,9 @@ struct dev_block_id {
 	uint32_t generation; /* higher than that of the device that this one replaces */
 };
 
-/* Write a label without files, and erase every signature. -DER_BUSY: it is mounted or open;
- * -DER_NOSPACE: it is too small. */
-int dev_block_format(const char *path, const struct dev_block_id *id);
+/* Write a label without files, and erase every signature of others. Releases before 11.0.0 cannot
+ * open a device with our own. -DER_BUSY: it is mounted or open; -DER_NOSPACE: it is too small. */
+int dev_block_format(const char *path, const struct dev_block_id *id, bool with_signature);
 
 struct dev_block_info {
 	int label_rc; /* as of dev_dir_open_block() */

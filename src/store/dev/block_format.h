@@ -8,6 +8,11 @@
  *		name str | v size in bytes | v extent_nr, (v first unit, v units) each
  *	trailer: used units 8 | crc32c 4
  *
+ * In version 2, unit 0 begins with a signature for blkid, and its copy of the label follows at
+ * BLOCK_SIGNATURE_BYTES. The signature is the superblock of an external journal of ext4, without a
+ * UUID or a size, and with the name BLOCK_SIGNATURE_LABEL. Every blkid knows that type, and nothing
+ * mounts or activates it. A device keeps the version with which it was formatted.
+ *
  * The first checksum covers everything behind it up to the end of the body. The second covers the
  * first one and all that lies between them. Files are in name order. The upper half of seq is the
  *generation.
@@ -20,8 +25,13 @@
 
 #define BLOCK_MAGIC 0x314b4c42534f4144ull /* "DAOSBLK1" */
 
+#define BLOCK_SIGNATURE_TYPE  "jbd"
+#define BLOCK_SIGNATURE_LABEL "daos_engine"
+
 enum {
-	BLOCK_VERSION = 1,
+	BLOCK_VERSION = 2,
+	BLOCK_VERSION_UNSIGNED = 1,
+	BLOCK_SIGNATURE_BYTES = 4096,
 	BLOCK_UNIT_BYTES = 1 << 20,
 	BLOCK_LABEL_UNITS = 2,
 	BLOCK_CRC_AT = 12,

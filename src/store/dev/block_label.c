@@ -25,6 +25,13 @@ units_for(uint64_t bytes)
 	return bytes / BLOCK_UNIT_BYTES + (bytes % BLOCK_UNIT_BYTES != 0);
 }
 
+/* Return where a copy of the label begins in its unit. */
+static uint32_t
+copy_at(const struct block_label *label, uint64_t unit)
+{
+	return unit == 0 && label->has_signature ? BLOCK_SIGNATURE_BYTES : 0;
+}
+
 /* --- files --- */
 
 struct block_file *
@@ -91,7 +98,8 @@ block_label_covers(const struct block_label *label, uint64_t off, bool files)
 	uint64_t unit = off / BLOCK_UNIT_BYTES;
 
 	if (unit < BLOCK_LABEL_UNITS)
-		return off % BLOCK_UNIT_BYTES < label->copy_bytes[unit];
+		return off % BLOCK_UNIT_BYTES >= copy_at(label, unit) &&
+		       off % BLOCK_UNIT_BYTES - copy_at(label, unit) < label->copy_bytes[unit];
 	return files && unit < label->used_nr;
 }
 
@@ -277,6 +285,15 @@ trailer_read(const uint8_t *buf, uint32_t at, struct block_label *label)
 	return 0;
 }
 
+static bool
+has_magic(const uint8_t *buf)
+{
+	struct codec_rd rd;
+
+	codec_rd_init(&rd, buf, sizeof(uint64_t));
+	return codec_rd_u64(&rd) == BLOCK_MAGIC;
+}
+
 static int
 copy_read(int fd, int idx, uint8_t *buf, struct block_label *label, uint32_t *ret_bytes)
 {
@@ -287,9 +304,11 @@ copy_read(int fd, int idx, uint8_t *buf, struct block_label *label, uint32_t *re
 
 	if (n < 0)
 		return -DER_IO;
-	codec_rd_init(&rd, buf, BLOCK_HEAD_BYTES);
-	if (n != BLOCK_UNIT_BYTES || codec_rd_u64(&rd) != BLOCK_MAGIC)
+	if (n == BLOCK_UNIT_BYTES && idx == 0 && !has_magic(buf))
+		memmove(buf, buf + BLOCK_SIGNATURE_BYTES, BLOCK_UNIT_BYTES - BLOCK_SIGNATURE_BYTES);
+	if (n != BLOCK_UNIT_BYTES || !has_magic(buf))
 		return -DER_UNINIT;
+	codec_rd_init(&rd, buf + sizeof(uint64_t), BLOCK_HEAD_BYTES - sizeof(uint64_t));
 	version = codec_rd_u32(&rd);
 	crc = codec_rd_u32(&rd);
 	label->seq = codec_rd_u64(&rd);
@@ -297,8 +316,9 @@ copy_read(int fd, int idx, uint8_t *buf, struct block_label *label, uint32_t *re
 	if (len > BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES ||
 	    crc32c(0, buf + BLOCK_CRC_FROM, BLOCK_HEAD_BYTES - BLOCK_CRC_FROM + len) != crc)
 		return -DER_CSUM;
-	if (version != BLOCK_VERSION)
+	if (version != BLOCK_VERSION && version != BLOCK_VERSION_UNSIGNED)
 		return -DER_DF_INCOMPT;
+	label->has_signature = version == BLOCK_VERSION;
 	codec_rd_init(&rd, buf + BLOCK_HEAD_BYTES, len);
 	rc = body_decode(label, &rd);
 	len += BLOCK_HEAD_BYTES;
@@ -332,23 +352,46 @@ block_label_read(int fd, struct block_label *ret_label, bool *ret_both)
 	return rcs[best];
 }
 
+/* Fill in the fields of an ext4 superblock by which blkid knows a journal. */
+static void
+signature_encode(uint8_t *unit)
+{
+	enum {
+		SUPERBLOCK_AT = 1024,
+		MAGIC_AT = 0x38,
+		INCOMPAT_AT = 0x60,
+		NAME_AT = 0x78,
+		JOURNAL_DEV = 8
+	};
+	uint8_t *superblock = unit + SUPERBLOCK_AT;
+
+	superblock[MAGIC_AT] = 0x53;
+	superblock[MAGIC_AT + 1] = 0xef;
+	superblock[INCOMPAT_AT] = JOURNAL_DEV;
+	memcpy(superblock + NAME_AT, BLOCK_SIGNATURE_LABEL, sizeof(BLOCK_SIGNATURE_LABEL));
+}
+
 int
 block_label_write(int fd, struct block_label *label)
 {
-	uint8_t *buf = vmem_map(BLOCK_UNIT_BYTES);
+	uint8_t *unit = vmem_map(BLOCK_UNIT_BYTES), *buf;
 	struct codec_wr head, body, trailer;
 	ssize_t len;
 	int rc;
 
-	if (buf == NULL)
+	if (unit == NULL)
 		return -DER_NOMEM;
+	if (label->has_signature)
+		signature_encode(unit);
+	buf = unit + copy_at(label, 0);
 	codec_wr_init_fixed(&body, buf + BLOCK_HEAD_BYTES,
-			    BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES - BLOCK_TRAILER_BYTES);
+			    BLOCK_UNIT_BYTES - copy_at(label, 0) - BLOCK_HEAD_BYTES -
+				BLOCK_TRAILER_BYTES);
 	body_encode(label, &body);
 	rc = codec_wr_err(&body) != 0 ? -DER_NOSPACE : 0;
 	codec_wr_init_fixed(&head, buf, BLOCK_HEAD_BYTES);
 	codec_wr_u64(&head, BLOCK_MAGIC);
-	codec_wr_u32(&head, BLOCK_VERSION);
+	codec_wr_u32(&head, label->has_signature ? BLOCK_VERSION : BLOCK_VERSION_UNSIGNED);
 	codec_wr_u32(&head, 0);
 	codec_wr_u64(&head, ++label->seq);
 	codec_wr_u32(&head, (uint32_t)body.len);
@@ -360,9 +403,13 @@ block_label_write(int fd, struct block_label *label)
 	codec_wr_u64(&trailer, label->used_nr);
 	codec_wr_u32(&trailer, crc32c(0, buf + BLOCK_CRC_AT, len + 8 - BLOCK_CRC_AT));
 	len = (len + BLOCK_TRAILER_BYTES + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
-	for (off_t i = 0; rc == 0 && i < 2; i++)
-		if (pwrite(fd, buf, len, i * BLOCK_UNIT_BYTES) != len || fdatasync(fd) != 0)
+	for (off_t i = 0; rc == 0 && i < 2; i++) {
+		const ssize_t at = copy_at(label, i);
+
+		if (pwrite(fd, buf - at, at + len, i * BLOCK_UNIT_BYTES) != at + len ||
+		    fdatasync(fd) != 0)
 			rc = -DER_IO;
-	vmem_unmap(buf, BLOCK_UNIT_BYTES);
+	}
+	vmem_unmap(unit, BLOCK_UNIT_BYTES);
 	return rc;
 }

@@ -25,6 +25,7 @@ struct block_label {
 	uint64_t used_nr;         /* units from here on have never been in a file */
 	struct block_file *files; /* in name order */
 	uint32_t file_nr, file_cap;
+	bool has_signature;     /* version 2 */
 	uint32_t copy_bytes[2]; /* when it was read: the length of each copy; 0 = not valid */
 };
 

@@ -33,7 +33,7 @@ setup(void **state)
 
 		assert_int_equal(ftruncate(fd, 18 * MIB), 0);
 		close(fd);
-		assert_int_equal(dev_block_format(paths[i], &id), 0);
+		assert_int_equal(dev_block_format(paths[i], &id, false), 0);
 	}
 	return 0;
 }
@@ -275,7 +275,7 @@ expect_foreign(const char *type)
 	close(fd);
 	free(before);
 	free(after);
-	assert_int_equal(dev_block_format(paths[0], &id), 0);
+	assert_int_equal(dev_block_format(paths[0], &id, false), 0);
 	dev_block_probe(paths[0], &info);
 	assert_string_equal(info.any, "");
 }
@@ -319,11 +319,60 @@ disk_image(void *arg)
 	assert_string_equal(info.any, "linux_raid_member");
 
 	/* A label of release 750b0af9 does not say what files have used. */
-	assert_int_equal(dev_block_format(paths[0], &id), 0);
+	assert_int_equal(dev_block_format(paths[0], &id, false), 0);
 	put_raid();
 	for (int copy = 0; copy < 2; copy++)
 		put(copy * MIB + 28 + 18, (uint8_t[12]){0}, 12);
 	dev_dir_close(opened());
+	return 0;
+}
+
+static bool
+is_any(const struct dev_signature *sig, void *arg)
+{
+	return true;
+}
+
+/* Version 2 of the format, as bytes, and what the guards make of its signature. */
+static int
+signed_sample(void *arg)
+{
+	static const uint8_t signature[4096] = {[1080] = 0x53, 0xef, [1120] = 8, [1144] = 'd', 'a',
+						'o',           's',  '_',        'e',          'n',
+						'g',           'i',  'n',        'e'};
+	static const uint8_t body[] = {1, 2, 3, [16] = 18, 1, 1, 'a', 0x80, 0x80, 0x40, 1, 2, 1};
+	uint8_t head[sizeof(signature) + 28 + sizeof(body)];
+	int fd = open(paths[0], O_RDONLY);
+	struct dev_block_info info;
+	struct dev_signature sig;
+	struct dev_dir *dir;
+
+	assert_int_equal(dev_signature_find(paths[0], is_any, NULL, &sig), 0);
+	assert_int_equal(dev_block_format(paths[0], &id, true), 0);
+	dir = opened();
+	make(dir, "a", 1, 1);
+	dev_dir_close(dir);
+	for (int copy = 0; copy < 2; copy++) {
+		put(copy * MIB, (uint8_t[8192]){0}, 8192);
+		dir = opened();
+		check(dir, "a", 1);
+		dev_dir_close(dir);
+	}
+	assert_int_equal(pread(fd, head, sizeof(head), 0), sizeof(head));
+	close(fd);
+	assert_memory_equal(head, signature, sizeof(signature));
+	assert_memory_equal(head + sizeof(signature), "DAOSBLK1\2\0\0\0", 12);
+	assert_memory_equal(head + sizeof(signature) + 28, body, sizeof(body));
+
+	assert_int_equal(dev_signature_find(paths[0], is_any, NULL, &sig), 1);
+	assert_false(sig.is_file_system);
+	dev_block_probe(paths[0], &info);
+	assert_true(info.label_rc == 0 && info.has_files && info.any[0] == '\0');
+	put(1144, "journal", 8);
+	expect_foreign("jbd");
+	assert_int_equal(dev_block_format(paths[0], &id, true), 0);
+	put(446, (uint8_t[66]){[4] = 0x83, [9] = 8, [13] = 8, [64] = 0x55, 0xaa}, 66);
+	expect_foreign("a partition table");
 	return 0;
 }
 
@@ -363,6 +412,7 @@ main(void)
 	    {"resized", run, setup, teardown, resized},
 	    {"damaged", run, setup, teardown, damaged},
 	    {"stored_sample", run, setup, teardown, stored_sample},
+	    {"signed_sample", run, setup, teardown, signed_sample},
 	    {"spread", run, setup, teardown, spread},
 	    {"taken_over", run, setup, teardown, taken_over},
 	    {"disk_image", run, setup, teardown, disk_image},

@@ -61,7 +61,8 @@ setup(void **state)
 
 		assert_int_equal(ftruncate(fd, DRIVE_BYTES), 0);
 		close(fd);
-		assert_int_equal(dev_block_format(paths[i], &(struct dev_block_id){.set = {1}}), 0);
+		assert_int_equal(
+		    dev_block_format(paths[i], &(struct dev_block_id){.set = {1}}, true), 0);
 	}
 	return 0;
 }

@@ -558,10 +558,10 @@ help_opts(const struct cli *cli, const struct cli_opt *opts, const char *title)
 }
 
 static void
-help_cmds(const struct cli_cmd *c, bool repairs, const char *title)
+help_cmds(const struct cli_cmd *c, enum cli_section section, const char *title)
 {
 	for (; c != NULL && c->name != NULL; c++) {
-		if (c->repairs != repairs)
+		if (c->section != section)
 			continue;
 		printf("%s  %-16s %s", title, c->name, c->help);
 		if (c->aliases != NULL)
@@ -620,8 +620,12 @@ help(const struct cli *cli)
 	help_opts(cli, common_opts, "Help Options");
 	for (i = 0; i < cli->path_nr; i++)
 		help_opts(cli, cli->path[i]->opts, "Command Options");
-	help_cmds(cmd_choices(cli), false, "\nAvailable commands:\n");
-	help_cmds(cmd_choices(cli), true, "\nCommands for repairs:\n");
+	help_cmds(cmd_choices(cli), CLI_USUAL, "\nAvailable commands:\n");
+	help_cmds(cmd_choices(cli), CLI_REPAIRS, "\nCommands for repairs:\n");
+	help_cmds(cmd_choices(cli), CLI_FOR_SCRIPTS,
+		  "\nCommands that exist only for scripts of DAOS:\n");
+	if (cmd != NULL && cmd->help_more != NULL)
+		cmd->help_more();
 	if (cmd_choices(cli) == NULL)
 		help_examples(cli);
 }
@@ -820,6 +824,14 @@ const struct cli_tool *
 cli_tool(const struct cli *cli)
 {
 	return cli->tool;
+}
+
+bool
+cli_changes_whole_container(const struct cli *cli)
+{
+	const struct cli_cmd *cmd = cmd_current(cli);
+
+	return cmd->whole_container && (cmd->whole_with == NULL || cli_flag(cli, cmd->whole_with));
 }
 
 const char *

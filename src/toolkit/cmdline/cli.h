@@ -42,6 +42,13 @@ struct cli_opt {
 		.no_effect = "servers are always asked directly"                                   \
 	}
 
+/* The list in which the help shows a command. */
+enum cli_section {
+	CLI_USUAL,
+	CLI_REPAIRS,
+	CLI_FOR_SCRIPTS, /* it exists only because scripts for DAOS call it */
+};
+
 /* A command or a group of commands. Tables end with an entry whose name is NULL. */
 struct cli_cmd {
 	const char *name;
@@ -56,7 +63,12 @@ struct cli_cmd {
 	/* Not NULL: a word with dashes that is no option is a positional. The help shows this text.
 	 */
 	const char *words;
-	bool repairs; /* the help lists it apart */
+	enum cli_section section;
+	void (*help_more)(void); /* prints more of the help; may be NULL */
+	/* It changes a whole container, so it takes no path below the top or into a snapshot. With
+	 * whole_with, that holds only if this option is given. */
+	bool whole_container;
+	const char *whole_with;
 };
 
 struct cli_tool {
@@ -77,6 +89,9 @@ struct cli_tool {
 	/* after any command; der is 0, or its error if that may need cli_explain(); may be NULL */
 	void (*end)(struct cli *cli, const char *command, int der);
 };
+
+/* Tell whether the command, with its options, changes a whole container. */
+bool cli_changes_whole_container(const struct cli *cli);
 
 /* Parse, run, report. Returns the exit status. */
 int cli_main(const struct cli_tool *tool, int argc, char **argv);

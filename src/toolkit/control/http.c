@@ -181,6 +181,16 @@ transfer_init(struct transfer *t, const char *host, uint16_t port, const char *m
 	return 0;
 }
 
+/* Tell whether the server has reacted as if only one side used certificates. */
+static bool
+is_mismatch(CURLcode code)
+{
+	if (certs != NULL)
+		return code == CURLE_SSL_CONNECT_ERROR;
+	return code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_GOT_NOTHING ||
+	       code == CURLE_RECV_ERROR;
+}
+
 static void
 failure_explain(const struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
 {
@@ -432,8 +442,12 @@ http_get_raw(const char *host, uint16_t port_default, const char *method, uint32
 		curl_easy_setopt(t.curl, CURLOPT_HEADERFUNCTION, header_take);
 		curl_easy_setopt(t.curl, CURLOPT_HEADERDATA, ret_key);
 	}
-	if (rc == 0)
-		rc = transfer_end(&t, curl_easy_perform(t.curl), err);
+	if (rc == 0) {
+		const CURLcode code = curl_easy_perform(t.curl);
+
+		rc = transfer_end(&t, code, err);
+		rc = is_mismatch(code) ? -DER_NO_CERT : rc;
+	}
 	if (rc == 0 && t.code != 200) {
 		struct http_answer a = {.host = host};
 

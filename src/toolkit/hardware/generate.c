@@ -24,7 +24,8 @@ struct plan {
 	uint32_t *ports;
 	uint32_t port_nr;
 	const char *provider;
-	json_t *notes; /* the hosts to which each text applies */
+	const char *metadata_path; /* not NULL: logs and metadata go on the SSDs */
+	json_t *notes;             /* the hosts to which each text applies */
 };
 
 /* --- describing --- */
@@ -76,13 +77,11 @@ server_describe(struct plan *p, const struct http_answer *network,
 	if (failed->rc != 0)
 		return cli_fail(p->cli, failed->rc, "%s: %s", failed->host, failed->err);
 	drives = cli_flag(p->cli, "scm-only") ? json_array() : devices_describe(p, storage, true);
-	needs_pmem =
-	    !cli_flag(p->cli, "use-tmpfs-scm") &&
-	    (cli_value(p->cli, "control-metadata-path") == NULL || json_array_size(drives) == 0);
+	needs_pmem = !cli_flag(p->cli, "use-tmpfs-scm") &&
+		     (p->metadata_path == NULL || json_array_size(drives) == 0);
 	json_array_append_new(
 	    servers,
-	    json_pack("{s:b,s:o,s:O?,s:o,s:o}", "roles",
-		      cli_value(p->cli, "control-metadata-path") != NULL, "host",
+	    json_pack("{s:b,s:o,s:O?,s:o,s:o}", "roles", p->metadata_path != NULL, "host",
 		      cli_json_text(network->host), "fabric",
 		      json_object_get(network->response, "HostFabric"), "drives", drives, "pmem",
 		      needs_pmem ? devices_describe(p, storage, false) : json_array()));
@@ -108,8 +107,7 @@ storage_write(FILE *out, const struct plan *p, uint32_t idx, const json_t *engin
 {
 	const json_t *nvme = json_object_get(engine, "drives"),
 		     *logs = json_object_get(engine, "logs");
-	bool on_ssds =
-	    cli_value(p->cli, "control-metadata-path") != NULL && json_array_size(nvme) > 0;
+	bool on_ssds = p->metadata_path != NULL && json_array_size(nvme) > 0;
 
 	if (on_ssds || cli_flag(p->cli, "use-tmpfs-scm"))
 		fprintf(out, "  - class: ram\n    scm_mount: /mnt/daos%u\n", idx);
@@ -162,7 +160,7 @@ file_write(FILE *out, const struct plan *p, const json_t *replicas, const json_t
 		json_str(server, "name"), list, (unsigned)json_u64(server, "port"),
 		control_iface_of(server), p->provider);
 	free(list);
-	control_metadata_write(out, cli_value(p->cli, "control-metadata-path"));
+	control_metadata_write(out, p->metadata_path);
 	fprintf(out, "transport_config:\n  allow_insecure: %s\nengines:\n",
 		p->secure ? "false" : "true");
 	json_array_foreach (engines, i, engine) {
@@ -245,10 +243,38 @@ host_generate(struct plan *p, const json_t *replicas, const struct http_answer *
 				json_array_size(engines));
 	json_array_each (note, json_object_get(planned, "notes"))
 		note_add(p, network->host, json_string_value(note));
+	if (p->metadata_path == NULL && !cli_flag(p->cli, "use-tmpfs-scm") &&
+	    json_str(json_array_get(engines, 0), "pmem")[0] == '\0')
+		note_add(p, network->host,
+			 "without SSDs or persistent memory, the data is in /var/lib/daos, where a "
+			 "reinstallation loses it; mount a drive there");
 	out = open_memstream(ret_text, &len);
 	if (out != NULL)
 		file_write(out, p, replicas, network->response, engines);
 	return out != NULL && fclose(out) == 0 ? 0 : cli_fail(p->cli, -DER_NOMEM, "out of memory");
+}
+
+static bool
+has_unused(const struct http_answer *scan, const char *kind)
+{
+	json_array_each (d, json_object_get(json_object_get(scan->response, "storage"), kind))
+		if (!json_is_true(json_object_get(d, "in_use")))
+			return true;
+	return false;
+}
+
+/* Without persistent memory, only the SSDs keep the metadata across a reinstallation. */
+static const char *
+metadata_path_choose(struct cli *cli, const struct hardware_scans *scans)
+{
+	const char *given = cli_value(cli, "control-metadata-path");
+
+	if (given != NULL || cli_flag(cli, "use-tmpfs-scm") || cli_flag(cli, "scm-only"))
+		return given;
+	for (const struct http_answer *s = scans->storage; s < scans->storage + scans->nr; s++)
+		if (has_unused(s, "scm_namespaces") || !has_unused(s, "nvme_devices"))
+			return NULL;
+	return "/var/lib/daos_server";
 }
 
 static int
@@ -297,6 +323,7 @@ hardware_generate(struct cli *cli, const struct hardware_scans *scans)
 	char *first = NULL;
 	int rc = options_read(cli, &p);
 
+	p.metadata_path = metadata_path_choose(cli, scans);
 	if (rc == 0)
 		rc = replicas_read(cli, scans, &replicas);
 	if (rc == 0)

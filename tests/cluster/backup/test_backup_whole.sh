@@ -449,7 +449,7 @@ trouble_make() { # trouble_make KIND ROUND
 		in_dir "$m" "mv links* links$2; daos container create --type=POSIX --path links$2/linked$2 tank"
 		;;
 	rollback)
-		unmounted_for "$m" as_user daos container rollback tank troubled --force --snap="round$(($2 - RANDOM % 3))"
+		unmounted_for "$m" as_user daos container rollback tank troubled --force --no-snapshot --snap="round$(($2 - RANDOM % 3))"
 		;;
 	full) room full ;;
 	rebuild) dmg pool "$([ $((rebuilds++ % 2)) = 0 ] && echo exclude || echo reintegrate)" tank --ranks=3 ;;

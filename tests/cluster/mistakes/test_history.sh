@@ -33,6 +33,7 @@ changes_are_recorded() {
 		root@ pool update-acl /
 		root@ container create thesis/
 		root@ container create-snap thesis/
+		root@ container create-snap thesis/
 		root@ container rollback thesis/
 		root@ container destroy-snap thesis/
 		root@ container update-acl thesis/

@@ -12,7 +12,7 @@ json_error() { # json_error TEXT TOOL ARGUMENT...: the error in the JSON documen
 units_in_words() {
 	local set=(daos container set-prop tank units) create=(daos container create --type=POSIX tank)
 	"${create[@]}" units
-	says 'm means months; write 30min' "${set[@]}" snap_schedule:30m
+	fails_with 'no unit m; write 30min' "${set[@]}" snap_schedule:30m
 	says 'every hour, kept for 2 hours; one snapshot every month, kept for 30 months' "${set[@]}" snap_schedule:30mo+2h
 	says ' 2h+30m ' daos container get-prop tank units snap_schedule
 	omits WARNING "${set[@]}" snap_schedule:30mo

@@ -87,7 +87,7 @@ restore_exceeds_quotas() {
 }
 
 rollback_at_the_limit() {
-	local rollback=(daos container rollback tank rolled --snap=old --force)
+	local rollback=(daos container rollback tank rolled --snap=old --force --no-snapshot)
 	begin rolled
 	by "$user1" 'mkdir a b; touch a/{1..6} top; head -c 1M /dev/urandom >a/large'
 	daos container create-snap tank rolled --snap=old

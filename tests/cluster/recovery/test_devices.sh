@@ -84,7 +84,7 @@ device_guards() {
 	fails_with "$b: it is mounted or in use" on srv1 dmg storage format --force
 	on srv1 umount /srv/used
 	on srv1 dmg storage format --force
-	not blkid -p "$b"
+	[ "$(blkid -p -o value -s TYPE "$b")" = jbd ]
 
 	fails_with "each rank needs 64 MB of SCM and 1.0 GB of NVMe, and rank 0 has" on srv1 dmg pool create --scm-size=64MB --nvme-size=1GB big
 	fill --size=100%
@@ -233,6 +233,7 @@ generated_file() {
 	on srv1 dmg -l localhost storage scan -v | grep -E '^0000:81:00.0 +Test SSD +1.0 +1 +210 MB +no'
 	on srv1 dmg -l localhost network scan | grep -A 5 "NUMA Socket 1" | grep -E 'ofi\+tcp +eth4'
 	fails_with "3 engines need a drive each, and there are 2" on srv1 dmg -l localhost config generate -e 3
+	on srv1 dmg -l localhost config generate | grep -F 'bdev_roles: [wal, meta, data]'
 	on srv1 dmg -l localhost config generate --ms-replicas=srv1 --use-tmpfs-scm | sed 's|/mnt/|/srv/|' >"$work/generated.yml"
 	stop_server srv1
 
@@ -241,7 +242,7 @@ generated_file() {
 	on srv1 dmg storage format
 	fill --scm-size=32MiB --nvme-size=100MiB
 	verify srv1 tank files
-	[ "$(head -c 8 "$a")$(head -c 8 "$b")" = DAOSBLK1DAOSBLK1 ]
+	[ "$(blkid -p -o value -s LABEL "$a" "$b" | xargs)" = "daos_engine daos_engine" ]
 	pid=$(pgrep -P "$(cat "$nodes/srv1.daos_server.pid")" -f -- "--interface=eth4 .*--nvme=$b ")
 	grep -A 100 tgt0 "$(grep -l tgt0 /proc/"$pid"/task/*/status)" | grep -P '^Cpus_allowed_list:\t1$'
 }

@@ -235,7 +235,7 @@ drive_taken_over() { # no start and no format writes to a drive that has since g
 	fails_with "$b holds ext4; to overwrite it, add --force" dmg -l s3 storage format --replace
 	cksum "$b" | cmp - "$work/sum"
 	says "formatted 1 damaged targets" dmg -l s3 storage format --replace --force
-	not blkid -p "$b"
+	[ "$(blkid -p -o value -s TYPE "$b")" = jbd ]
 	eventually all_back
 	only_s3_has_it
 

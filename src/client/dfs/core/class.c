@@ -199,13 +199,16 @@ int
 class_allowed(daos_handle_t coh, daos_oclass_id_t cid)
 {
 	const uint32_t rd_fac = dc_cont_placement(coh).rd_fac;
+	char name[MAX_OBJ_CLASS_NAME_LEN] = "";
 
 	if (cid == OC_UNKNOWN || class_failures(cid) >= rd_fac)
 		return 0;
-	tell("the object class bears %u failures, the container's rd_fac asks for %u: choose "
-	     "another class, such as RP_%uGX for files and RP_%uG1 for directories, or none, or "
-	     "create a container with rd_fac:%u",
-	     class_failures(cid), rd_fac, rd_fac + 1, rd_fac + 1, class_failures(cid));
+	(void)daos_oclass_id2name(cid, name);
+	tell(
+	    "the object class %s tolerates %u failures, the container's rd_fac asks for %u: choose "
+	    "another class, such as RP_%uGX for files and RP_%uG1 for directories, or none, or "
+	    "create a container with rd_fac:%u",
+	    name, class_failures(cid), rd_fac, rd_fac + 1, rd_fac + 1, class_failures(cid));
 	return EINVAL;
 }
 

@@ -664,6 +664,9 @@ open_type(dfs_sys_t *s, const struct split *p, mode_t mode, int flags, daos_ocla
 				return rc;
 		}
 		rc = open_split(s, p, flags & ~O_CREAT, obj, &found, NULL);
+		if (rc == ENOENT && (flags & O_CREAT) != 0 &&
+		    dfs_stat(s->dfs, dir_of(p), p->name, &(struct stat){0}) == ENOENT)
+			return EINVAL; /* it is no link, so the creation itself was refused */
 	}
 	if (rc == 0 && (mode & S_IFMT) != 0 && (found & S_IFMT) != (mode & S_IFMT)) {
 		dfs_release(*obj);

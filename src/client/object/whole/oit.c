@@ -448,8 +448,8 @@ anchor_oid(const daos_anchor_t *anchor)
 	return oid;
 }
 
-static void
-anchor_set_oid(daos_anchor_t *anchor, daos_obj_id_t oid)
+void
+oit_anchor_set(daos_anchor_t *anchor, daos_obj_id_t oid)
 {
 	oid.hi = htole64(oid.hi);
 	oid.lo = htole64(oid.lo);
@@ -481,7 +481,7 @@ oit_next(struct op *op, struct oit *oit, daos_anchor_t *anchor, daos_obj_id_t *o
 	if (rc == 0 && eof)
 		anchor->da_type = DAOS_ANCHOR_TYPE_EOF;
 	else if (rc == 0)
-		anchor_set_oid(anchor, last);
+		oit_anchor_set(anchor, last);
 	scan_fini(&scan);
 	return rc;
 }
@@ -560,7 +560,7 @@ oit_lists(struct op *op, struct oit *oit, daos_obj_id_t oid)
 	uint32_t nr = 0;
 	int rc = 0;
 
-	anchor_set_oid(&anchor, before);
+	oit_anchor_set(&anchor, before);
 	while (rc == 0 && nr == 0 && anchor.da_type != DAOS_ANCHOR_TYPE_EOF)
 		rc = oit_next(op, oit, &anchor, &next, 1, &nr);
 	return rc == 0 && (nr == 0 || oid_cmp(next, oid) != 0) ? -DER_NONEXIST : rc;

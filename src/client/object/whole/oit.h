@@ -28,5 +28,7 @@ int co_fn oit_next(struct op *op, struct oit *oit, daos_anchor_t *anchor, daos_o
 /* Does a target that may have shards of the container lack changes? */
 bool oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
 			   const struct map_target *t);
+/* Let the listing go on behind this id. */
+void oit_anchor_set(daos_anchor_t *anchor, daos_obj_id_t oid);
 
 #endif

@@ -22,8 +22,10 @@
 #include "client/object/whole/rollback.h"
 
 #include <endian.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include <daos_cont.h>
 #include <daos_errno.h>
@@ -52,6 +54,7 @@ enum {
 	NOW = 0,           /* as an epoch */
 	CLOSING_MS = 3000, /* for the handles of programs and mounts that have just ended */
 	CLOSING_PAUSE_MS = 250,
+	KEEP_TRIES = 5,
 };
 
 #define SUPER_DKEY    "DFS_SB_METADATA"
@@ -610,28 +613,39 @@ files_restore(struct roll *r)
 
 /* --- the other handles --- */
 
-/* Return -DER_BUSY if they would stop the rollback. */
+/* Tell whether another handle uses the present state. */
 static int co_fn
-others_check(struct op *op, struct cont *cont, bool force)
+others_find(struct op *op, struct cont *cont, bool *ret_any)
 {
 	Quota__HandlesReq req = QUOTA__HANDLES_REQ__INIT;
 	Quota__HandlesRep *rep = NULL;
 	const struct ms_request r = {OPC_MS_CONT_HANDLES, &req.base, NULL,
 				     &quota__handles_rep__descriptor, &rep};
+	uint32_t nr = (cont->open_flags & COO_SNAPSHOTS) != 0;
+	int rc;
 
 	req.pool_handle = msg_uuid(cont->pool->handle);
 	req.cont = cont->uuid_str;
-	for (uint32_t waited_ms = 0;; waited_ms += CLOSING_PAUSE_MS) {
-		uint32_t nr = (cont->open_flags & COO_SNAPSHOTS) != 0;
-		int rc = pool_request(op, cont->pool, &r);
+	rc = pool_request(op, cont->pool, &r);
+	if (rc != 0)
+		return rc;
+	for (size_t i = 0; i < rep->n_handles; i++)
+		nr += (rep->handles[i]->flags & COO_SNAPSHOTS) == 0;
+	quota__handles_rep__free_unpacked(rep, NULL);
+	*ret_any = nr > 1;
+	return 0;
+}
 
-		if (rc != 0)
+/* Return -DER_BUSY if they would stop the rollback. */
+static int co_fn
+others_check(struct op *op, struct cont *cont, bool force)
+{
+	for (uint32_t waited_ms = 0;; waited_ms += CLOSING_PAUSE_MS) {
+		bool any = false;
+		int rc = others_find(op, cont, &any);
+
+		if (rc != 0 || !any || force)
 			return rc;
-		for (size_t i = 0; i < rep->n_handles; i++)
-			nr += (rep->handles[i]->flags & COO_SNAPSHOTS) == 0;
-		quota__handles_rep__free_unpacked(rep, NULL);
-		if (nr <= 1 || force)
-			return 0;
 		rc = waited_ms < CLOSING_MS ? op_sleep(op, CLOSING_PAUSE_MS * 1000000ULL)
 					    : -DER_BUSY;
 		if (rc != 0)
@@ -660,13 +674,94 @@ mark_set(struct op *op, struct cont *cont, uint64_t epoch, unsigned flags)
 	return rc;
 }
 
+/* --- the snapshot of the present state --- */
+
+static int co_fn
+last_open_get(struct roll *r, uint64_t *ret_hlc)
+{
+	Mgmt__ContQueryRep *rep = NULL;
+	int rc = cont_query_send(r->op, r->cont, &rep);
+
+	if (rc != 0)
+		return rc;
+	*ret_hlc = rep->info != NULL ? rep->info->open_time : 0;
+	mgmt__cont_query_rep__free_unpacked(rep, NULL);
+	return 0;
+}
+
+static int co_fn
+kept_take(struct roll *r, uint64_t *ret_epoch)
+{
+	struct rollback_count *count = &r->tally->count;
+	char name[sizeof(count->kept)];
+	time_t now = (time_t)(dc_clock_ns(true) / 1000000000);
+	int rc = -DER_EXIST;
+
+	for (uint32_t try = 0; rc == -DER_EXIST && try < KEEP_TRIES; try++, now++) {
+		strftime(name, sizeof(name), "before-rollback-%Y-%m-%dT%H%M%SZ",
+			 gmtime_r(&now, &(struct tm){0}));
+		rc = cont_snap_create(r->op, r->cont, name, ret_epoch);
+	}
+	count->cannot_keep = rc != 0;
+	if (rc == 0)
+		strcpy(count->kept, name);
+	return rc;
+}
+
+static int co_fn
+kept_drop(struct roll *r, uint64_t epoch)
+{
+	int rc = cont_snap_destroy(r->op, r->cont, (daos_epoch_range_t){epoch, epoch});
+
+	if (rc == 0)
+		r->tally->count.kept[0] = '\0';
+	return rc;
+}
+
+/*
+ * The service takes no snapshot under the mark, and only the mark keeps others out. So the snapshot
+ * comes first. -DER_AGAIN: somebody may have written between the two. That handle is gone now, and
+ * so are the mark and the snapshot.
+ */
+static int co_fn
+keep_and_mark(struct roll *r)
+{
+	uint64_t epoch = 0, opened = 0, opened_after = 0;
+	bool others = false;
+	int rc = last_open_get(r, &opened) ?: others_find(r->op, r->cont, &others) ?: kept_take(r, &epoch);
+
+	if (rc != 0)
+		return rc;
+	rc = mark_set(r->op, r->cont, r->then, r->tally->flags);
+	if (rc == -DER_BUSY || rc == -DER_NO_PERM || rc == -DER_NONEXIST)
+		(void)kept_drop(r, epoch);
+	rc = rc ?: last_open_get(r, &opened_after);
+	if (rc != 0 || (!others && opened_after == opened))
+		return rc;
+	return cont_sessions_end(r->op, r->cont) ?: mark_set(r->op, r->cont, 0, 0) ?: kept_drop(r, epoch) ?: -DER_AGAIN;
+}
+
+static int co_fn
+others_shut_out(struct roll *r)
+{
+	int rc = -DER_AGAIN;
+
+	if ((r->tally->flags & ROLLBACK_KEEPS) == 0)
+		return mark_set(r->op, r->cont, r->then, r->tally->flags);
+	for (uint32_t try = 0; rc == -DER_AGAIN && try < KEEP_TRIES; try++)
+		rc = keep_and_mark(r);
+	return rc == -DER_AGAIN && !r->tally->count.cannot_keep ? -DER_BUSY : rc;
+}
+
+/* --- the whole --- */
+
 /* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
  * kind may have a holder afterwards, even if the rollback fails half way. */
 static int co_fn
 restore_all(void *arg)
 {
 	struct roll *r = arg;
-	int rc = mark_set(r->op, r->cont, r->then, r->tally->flags);
+	int rc = others_shut_out(r);
 	int rc2;
 
 	if (rc == 0)
@@ -700,7 +795,8 @@ restore_if_room(struct roll *r, bool guesses)
 	if (rc == 0)
 		rc = demand_check(r->op, dry.demand, &count->lack);
 	if (rc == 0)
-		rc = demand_check_quotas(r->op, dry.demand, &count->excess);
+		rc = demand_check_quotas(r->op, dry.demand, (r->tally->flags & ROLLBACK_KEEPS) != 0,
+					 &count->excess);
 	count->bytes = 0;
 	if (rc == 0)
 		rc = demand_reserve(r->op, dry.demand, restore_all, r);

@@ -26,6 +26,8 @@ struct rollback_count {
 	uint64_t done_nr; /* of these */
 	uint64_t bytes;   /* read of the snapshot */
 	bool counted;     /* from here on the container changes */
+	char kept[48];    /* ROLLBACK_KEEPS: the name of the snapshot, or "" while there is none */
+	bool cannot_keep; /* the error is that of taking it */
 	struct rollback_lack lack;
 	struct rollback_excess excess;
 };
@@ -42,6 +44,9 @@ enum rollback_flags {
 	ROLLBACK_INTACT = 2,
 	ROLLBACK_STAYS = 4,   /* the caller has more to do, and then calls dc_cont_rollback_end() */
 	ROLLBACK_ACCEPTS = 8, /* for dc_cont_rollback_end(): the rollback is not complete */
+	/* Take a snapshot of the present state first. Nothing is freed then, so the whole rollback
+	 * must fit under the quotas of the container and its owner. */
+	ROLLBACK_KEEPS = 16,
 };
 
 #pragma GCC visibility push(default)

@@ -6,6 +6,8 @@
  *
  * The quota of a user is the exception, because one user at the limit must not hold up all others.
  * It also passes if the net change fits, and the rollback's updates then exceed it for a while.
+ * If a new snapshot keeps all that is there, neither that nor any other exemption holds for the
+ * bytes of the container and its owner.
  */
 #define LOG_FACILITY "object"
 #include "client/object/whole/rollback_space.h"
@@ -507,12 +509,13 @@ may_exceed(const struct demand *d, enum quota_excess excess)
 }
 
 static int
-quota_compare(struct demand *d, const Quota__Usage *u, bool counts_files,
+quota_compare(struct demand *d, const Quota__Usage *u, bool counts_files, bool frees_nothing,
 	      struct rollback_excess *ret)
 {
 	const Quota__Limit *limit = u->limit;
 	enum quota_excess excess = EXCEEDS_USERS;
 	struct account_demand a = {0};
+	bool is_owners = false;
 
 	for (size_t i = 0; i < MAX(u->n_projects, 1); i++) {
 		const uint32_t project = u->n_projects > 0 ? u->projects[i] : limit->project;
@@ -520,6 +523,7 @@ quota_compare(struct demand *d, const Quota__Usage *u, bool counts_files,
 		if (project >= d->account_nr)
 			continue;
 		account_add(&a, d->accounts[project]);
+		is_owners |= project < USER_PROJECT_MIN;
 		if (project < USER_PROJECT_MIN && !is_exempt(&d->accounts[project]))
 			excess = EXCEEDS_ALL;
 	}
@@ -527,11 +531,12 @@ quota_compare(struct demand *d, const Quota__Usage *u, bool counts_files,
 		const bool files = unit == QUOTA_FILES;
 		const uint64_t most = files ? limit->files : limit->bytes;
 		const uint64_t left = most - MIN(most, files ? u->files : u->bytes);
-		const bool applies = files ? counts_files : !is_exempt(&a);
+		const bool is_strict = frees_nothing && is_owners && !files;
+		const bool applies = files ? counts_files : is_strict || !is_exempt(&a);
 		uint64_t need = files ? a.file_nr : a.bytes;
 
 		if (most != 0 && applies && need > left && limit->kind == QUOTA_USER &&
-		    may_exceed(d, excess)) {
+		    !is_strict && may_exceed(d, excess)) {
 			need = MAX(a.net[unit], 0);
 			d->excess = MAX(d->excess, excess);
 		}
@@ -549,7 +554,8 @@ quota_compare(struct demand *d, const Quota__Usage *u, bool counts_files,
 
 /* The container's row comes first. */
 int co_fn
-demand_check_quotas(struct op *op, struct demand *d, struct rollback_excess *ret_excess)
+demand_check_quotas(struct op *op, struct demand *d, bool frees_nothing,
+		    struct rollback_excess *ret_excess)
 {
 	Quota__UsageReq req = QUOTA__USAGE_REQ__INIT;
 	bool more = true, counts_files = false;
@@ -570,7 +576,8 @@ demand_check_quotas(struct op *op, struct demand *d, struct rollback_excess *ret
 		for (size_t i = 0; rc == 0 && i < rep->n_rows; i++, req.skip++) {
 			counts_files |= req.skip == 0 && rep->rows[i]->has_files;
 			if (rep->rows[i]->limit != NULL)
-				rc = quota_compare(d, rep->rows[i], counts_files, ret_excess);
+				rc = quota_compare(d, rep->rows[i], counts_files, frees_nothing,
+						   ret_excess);
 		}
 		more = rep->more && rep->n_rows > 0;
 		quota__usage_rep__free_unpacked(rep, NULL);

@@ -30,7 +30,7 @@ int demand_net_value(struct demand *demand, const struct obj_place *at, const st
  * shortfall. */
 int co_fn demand_check(struct op *op, const struct demand *demand, struct rollback_lack *ret_lack);
 /* Check the quotas. Returns -DER_QUOTA_LIMIT and the first one that leaves too little. */
-int co_fn demand_check_quotas(struct op *op, struct demand *demand,
+int co_fn demand_check_quotas(struct op *op, struct demand *demand, bool frees_nothing,
 			      struct rollback_excess *ret_excess);
 /* Run fn while the targets keep that much for it. Errors as for reservation_run(). */
 int co_fn demand_reserve(struct op *op, struct demand *demand, int co_fn (*fn)(void *arg),

@@ -660,5 +660,8 @@ options_parse(int argc, char **argv, struct dfuse_conf *c)
 				  "keeps its options");
 	if (rc == 0)
 		rc = operands_take(c, argc - optind, argv + optind);
+	/* mount -a knows its mounts by the first field of their line. */
+	if (p.by_mount && c->source == NULL)
+		c->source = "dfuse";
 	return rc == 0 ? options_finish(&p) : rc;
 }

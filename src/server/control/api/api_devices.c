@@ -519,7 +519,7 @@ replace(struct call *call)
 	rc = p.kind == BULK_OTHER ? check_dispensable(call, &r) : 0;
 	if (rc != 0)
 		return rc;
-	rc = exchange(call, &r, &p, (struct format_opts){.force = false});
+	rc = exchange(call, &r, &p, (struct format_opts){.signs = devices_get_signature(call)});
 	if (rc == -DER_EXIST && p.kind == BULK_OTHER)
 		snprintf(call->error + strlen(call->error),
 			 sizeof(call->error) - strlen(call->error),

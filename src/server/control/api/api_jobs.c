@@ -1,6 +1,7 @@
 /* See api_jobs.h. */
 #include "server/control/api/api_jobs.h"
 
+#include <netdb.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -35,6 +36,28 @@ load_json(const Share__Load *row, enum load_by by)
 	return o;
 }
 
+/* Add the name of each row's node, or null. A name service that does not answer is asked once. */
+static void
+node_names_add(json_t *rows)
+{
+	int rc = 0;
+
+	json_array_each (row, rows) {
+		const char *node = json_string_value(json_object_get(row, "node"));
+		struct addrinfo *address = NULL;
+		char name[NI_MAXHOST];
+
+		if (rc != EAI_AGAIN)
+			rc = getaddrinfo(node, NULL, &(struct addrinfo){.ai_flags = AI_NUMERICHOST},
+					 &address)
+				 ?: getnameinfo(address->ai_addr, address->ai_addrlen, name,
+						sizeof(name), NULL, 0, NI_NAMEREQD);
+		json_object_set_new(row, "name", rc == 0 ? cli_json_text(name) : json_null());
+		if (address != NULL)
+			freeaddrinfo(address);
+	}
+}
+
 int
 top_get(struct call *call, const char *by, uint64_t row_nr, uint32_t timeout_ms)
 {
@@ -55,6 +78,8 @@ top_get(struct call *call, const char *by, uint64_t row_nr, uint32_t timeout_ms)
 	rows = json_array();
 	for (size_t i = 0; i < MIN(rep->n_rows, row_nr); i++)
 		json_array_append_new(rows, load_json(rep->rows[i], req.by));
+	if (req.by == LOAD_BY_NODE)
+		node_names_add(rows);
 	call->response = json_pack("{s:s,s:o,s:o}", "by", by, "rows", rows, "silent_ranks",
 				   cli_json_ranks(rep->silent_ranks, rep->n_silent_ranks));
 	share__top_rep__free_unpacked(rep, NULL);

@@ -326,5 +326,7 @@ bulk_format(const struct server_conf *conf, const struct conf_engine *e, unsigne
 		rc = device_may_overwrite(conf, e, &d, opts, err);
 	if (rc == 0)
 		rc = device_check_size(e, idx, &d, err);
-	return rc != 0 || check ? rc : device_format(e, &d, bulk_next_generation(e, idx), err);
+	return rc != 0 || check
+		   ? rc
+		   : device_format(e, &d, bulk_next_generation(e, idx), opts.signs, err);
 }

@@ -318,7 +318,7 @@ scm_format(const struct conf_engine *e, char err[CONF_ERR_LEN])
 }
 
 int
-device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
+device_format(const struct conf_engine *e, const struct device *d, uint32_t generation, bool signs,
 	      char err[CONF_ERR_LEN])
 {
 	struct dev_block_id id = {.generation = generation};
@@ -326,7 +326,7 @@ device_format(const struct conf_engine *e, const struct device *d, uint32_t gene
 
 	if (rc != 0)
 		return rc;
-	rc = dev_block_format(d->path, &id);
+	rc = dev_block_format(d->path, &id, signs);
 	if (rc != 0)
 		return refuse(err, rc, "cannot format %.200s: %s", d->name,
 			      rc == -DER_NOSPACE ? "it is smaller than 16 MiB" : err_text(rc));
@@ -363,7 +363,7 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 
 		rc = bulk_check(conf, e, &e->bulk[i], opts, &d, &needed, err);
 		if (rc == 0 && needed)
-			rc = device_format(e, &d, mark.generation, err);
+			rc = device_format(e, &d, mark.generation, opts.signs, err);
 		if (rc == 0 && needed && numbered)
 			rc = bulk_mark_set(e, i, mark, err);
 	}

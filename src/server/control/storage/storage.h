@@ -37,6 +37,7 @@ struct format_opts {
 	bool force;      /* overwrite file systems, and the data of pools */
 	bool replace;    /* give up the data of pools whose metadata tier is gone */
 	bool new_system; /* form a system although other servers are silent */
+	bool signs;      /* give devices the signature for blkid, which needs level 11 */
 };
 /* Returns whether the directory holds files of the original DAOS, and none of ours. */
 bool original_found(const char *dir);

@@ -27,7 +27,7 @@ bool device_is_of(const struct device *d, const struct conf_engine *e);
 int device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e,
 			 const struct device *d, struct format_opts opts, char err[CONF_ERR_LEN]);
 int device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
-		  char err[CONF_ERR_LEN]);
+		  bool signs, char err[CONF_ERR_LEN]);
 
 /* --- control_device.c --- */
 /* Mounts the device of control_metadata if it has a file system. True: it has done that. */

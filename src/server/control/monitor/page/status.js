@@ -183,9 +183,12 @@ function rebuildMeter(rebuild) {
     `${copied} in ${duration(rebuild.seconds)}`, known ? rebuild.seconds / (rebuild.seconds + rebuild.seconds_left) : 0, 0);
 }
 
-function poolCard(pool) {
+function poolCard(pool, problems) {
   const busy = pool.rebuild.state === "busy";
-  const [tone, state] = pool.degraded ? ["warning", "degraded"] : busy ? ["notice", "rebuilding"] : ["good", "normal"];
+  const worst = ["critical", "warning"].find((severity) =>
+    problems.some((one) => one.severity === severity && [pool.label, pool.uuid].includes(one.pool)));
+  const state = pool.degraded ? "degraded" : busy ? "rebuilding" : worst ?? "normal";
+  const tone = worst ?? (pool.degraded ? "warning" : busy ? "notice" : "good");
   const name = el("h3", "", pool.label, " ",
     el("span", "dim", `${pool.targets - pool.disabled_targets} of ${plural(pool.targets, "target")} on ${plural(pool.ranks, "rank")}`));
   name.title = pool.uuid;
@@ -194,8 +197,8 @@ function poolCard(pool) {
     ...pool.tiers.map(tierMeter), rebuildMeter(pool.rebuild));
 }
 
-function drawPools(pools) {
-  if (pools?.length > 0) show("pools", ...pools.map(poolCard));
+function drawPools(pools, problems) {
+  if (pools?.length > 0) show("pools", ...pools.map((pool) => poolCard(pool, problems)));
   else show("pools", el("p", "none dim", pools ? "There is no pool yet. Create one with dmg pool create." : "The pools are not known."));
 }
 
@@ -347,7 +350,7 @@ function draw(status) {
   document.getElementById("details").className = "";
   drawHealth(status.causes, summaryOf(status));
   drawPlots(status);
-  drawPools(status.pools);
+  drawPools(status.pools, status.problems ?? []);
   drawJobs(status.jobs);
   drawUsage(status.usage);
   drawRanks(status);

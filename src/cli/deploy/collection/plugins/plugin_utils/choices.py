@@ -165,6 +165,7 @@ KEYS = {
     "mount": Key(mount_point, "/scratch", "DIR", "where the clients mount the container"),
     "users": Key(groups, None, "GROUPS", "the groups whose members may create containers of their own"),
     "status_page": Key(one_of("loopback", "any", "off"), None, "WHO", "loopback, any or off (default: loopback in a new system)"),
+    "metrics": Key(one_of("loopback", "any"), "loopback", "WHO", "who can read the metrics: loopback, or any for Prometheus"),
     "firewall": Key(one_of("keep", "open"), "keep", "HOW", "keep firewalld as it is, or open the servers' ports in it"),
     "server_options": Key(options(*SERVER_KEYS), {}, "", "further keys of daos_server.yml"),
     "engine_options": Key(options(*ENGINE_KEYS), {}, "", "further keys of each engine"),

@@ -123,10 +123,11 @@ def server_config(site: Site, host: str, provider: str, engines: list[Json], fir
     options, page = site.choices["server_options"], status_page(site)
     config = {**system_keys(site), "mgmt_svc_replicas": first, "control_iface": site.surveys[host]["addresses"][site.address(host)],
               "provider": provider, "control_metadata": {"path": STATE}, "control_log_file": f"{LOGS}/daos_server.log"}
-    if page != "off":
+    scraped = site.choices["metrics"] == "any"
+    if page != "off" or scraped:
         config.update(telemetry_port=TELEMETRY_PORT, status_page=page)
-    if page != "off" or "telemetry_port" in options:
-        config["telemetry_iface"] = config["control_iface"] if options.get("status_page", page) == "any" else "lo"
+    if "telemetry_port" in config or "telemetry_port" in options:
+        config["telemetry_iface"] = config["control_iface"] if scraped or options.get("status_page", page) == "any" else "lo"
     config.update(options)
     if fault_path := site.choices["hardware"].get(host, {}).get("fault_path"):
         config["fault_path"] = fault_path
