@@ -21,6 +21,7 @@
 #include "client/core/client_internal.h"
 #include "client/core/long_call.h"
 #include "client/core/ms_endpoint.h"
+#include "client/core/spare.h"
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
 #include "net/rpc/rpc_silence.h"
@@ -35,10 +36,21 @@
 #include "runtime/fork_gen.h"
 #include "runtime/workers.h"
 
+constexpr size_t SPARE_BYTES_MIN = 64 << 10;
+constexpr size_t SPARES_BYTES_MAX = 8 << 20;
+
+/* The beginning of a buffer that is not in use. */
+struct spare {
+	struct spare *next;
+	size_t bytes;
+};
+
 struct ctx_private {
 	struct ctx ctx;                     /* first, so that freeing it frees all */
 	struct rpc_ep *eps[CLIENT_NET_MAX]; /* by the client's networks; ctx.ep is one of them */
 	uint32_t own_idx;
+	struct spare *spares;
+	size_t spares_bytes;
 	pthread_t driver;      /* while it is busy */
 	_Atomic bool in_call;  /* its thread waits in a blocking call */
 	const struct op *call; /* that call, unless it has become a long one */
@@ -289,6 +301,46 @@ ctx_buf_put(struct ctx *ctx, void *buf)
 	ctx->buf_nr++;
 }
 
+static struct spare *
+spare_pop(struct ctx *ctx)
+{
+	struct ctx_private *p = container_of(ctx, struct ctx_private, ctx);
+	struct spare *s = p->spares;
+
+	if (s != nullptr) {
+		p->spares = s->next;
+		p->spares_bytes -= s->bytes;
+	}
+	return s;
+}
+
+/* One of another size goes, so the spares follow what the program writes. */
+void *
+ctx_spare_get(struct ctx *ctx, size_t bytes)
+{
+	struct spare *s = bytes >= SPARE_BYTES_MIN ? spare_pop(ctx) : nullptr;
+
+	if (s != nullptr && s->bytes == bytes)
+		return s;
+	free(s);
+	return mem_alloc(bytes);
+}
+
+void
+ctx_spare_put(struct ctx *ctx, void *buf, size_t bytes)
+{
+	struct ctx_private *p = container_of(ctx, struct ctx_private, ctx);
+	struct spare *s = buf;
+
+	if (bytes < SPARE_BYTES_MIN || p->spares_bytes + bytes > SPARES_BYTES_MAX) {
+		free(buf);
+		return;
+	}
+	*s = (struct spare){.next = p->spares, .bytes = bytes};
+	p->spares = s;
+	p->spares_bytes += bytes;
+}
+
 /* --- destruction --- */
 
 static int
@@ -388,6 +440,8 @@ ctx_destroy(struct ctx *ctx)
 		ctx->bufs = *(void **)buf;
 		free(buf);
 	}
+	for (struct spare *s; (s = spare_pop(ctx)) != nullptr;)
+		free(s);
 	xs_destroy(ctx->xs);
 	pthread_mutex_destroy(&ctx->lock);
 	pthread_mutex_destroy(&ctx->ev_lock);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/core/spare.h"
 #include "client/object/ec/obj_ec_delta.h"
 #include "client/object/obj_internal.h"
 #include "base/cleanup.h"
@@ -44,8 +45,7 @@ update_encoded(struct op *op, struct obj *obj, struct obj_io *io, uint64_t parit
 	struct iovec iov_fixed[IOV_FIXED];
 	CLEANUP(freep)
 	struct iovec *iov_own = NULL;
-	CLEANUP(freep)
-	uint8_t *parity = mem_alloc(parity_bytes);
+	uint8_t *parity;
 	const struct ec_code *code;
 	struct obj_io full = *io;
 	struct iovec *iov = iov_fixed;
@@ -53,17 +53,20 @@ update_encoded(struct op *op, struct obj *obj, struct obj_io *io, uint64_t parit
 
 	if (io->iov_nr + 1 > IOV_FIXED)
 		iov = iov_own = mem_calloc(io->iov_nr + 1, sizeof(*iov));
-	if (parity == NULL || iov == NULL)
-		return -DER_NOMEM;
-	rc = obj_code(obj, &code);
+	rc = iov == NULL ? -DER_NOMEM : obj_code(obj, &code);
 	if (rc != 0)
 		return rc;
+	parity = ctx_spare_get(op->ctx, parity_bytes);
+	if (parity == NULL)
+		return -DER_NOMEM;
 	memcpy(iov, io->iov, io->iov_nr * sizeof(*iov));
 	iov[io->iov_nr] = (struct iovec){.iov_base = parity, .iov_len = parity_bytes};
 	full.iov = iov;
 	full.iov_nr = io->iov_nr + 1;
 	full.parity_bytes = parity_bytes;
-	return obj_rw_send(op, obj, &full, true);
+	rc = obj_rw_send(op, obj, &full, true);
+	ctx_spare_put(op->ctx, parity, parity_bytes);
+	return rc;
 }
 
 static int co_fn
