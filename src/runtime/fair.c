@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/xs_internal.h"
 
 enum {
@@ -137,7 +138,7 @@ int co_fn
 fair_wait(struct fair_queue *q, struct fair_waiter *w, uint64_t deadline_ns)
 {
 	if (w->flow != NULL && deadline_ns == 0 && fair_is_background(w->owner)) {
-		(void)co_waitq_wait(&w->wake, xs_now_ns(co_xs()) + FAIR_PATIENCE_MS * 1000000ull);
+		(void)co_waitq_wait(&w->wake, xs_now_ns(co_xs()) + FAIR_PATIENCE_MS * MS_NS);
 		if (w->flow != NULL)
 			waiter_promote(q, w);
 	}

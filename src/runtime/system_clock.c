@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#define MS 1000000ull
+#include "base/time_units.h"
 
 /* An engine hears of a step with its next heartbeat, and gives out the old time until then. */
 enum { STEP_SPREADS_MS = 5000 };
@@ -23,7 +23,7 @@ real_ns(void *ctx)
 	uint64_t machine = env_real_ns(clock->machine), system = system_clock_ns(clock);
 	uint64_t apart = machine > system ? machine - system : system - machine;
 
-	return apart <= SYSTEM_CLOCK_NEAR_MS * MS ? machine : system;
+	return apart <= SYSTEM_CLOCK_NEAR_MS * MS_NS ? machine : system;
 }
 
 static const struct clock_ops ops = {.mono_ns = mono_ns, .real_ns = real_ns};
@@ -79,7 +79,7 @@ step_add_locked(struct system_clock *clock, struct clock_step step)
 		clock->steps[1].size_ns += clock->steps[0].size_ns;
 		memmove(clock->steps, clock->steps + 1, --clock->step_nr * sizeof(*clock->steps));
 	}
-	clock->steps[clock->step_nr].at_ns = env_mono_ns(clock->machine) - step.ago_ms * MS;
+	clock->steps[clock->step_nr].at_ns = env_mono_ns(clock->machine) - step.ago_ms * MS_NS;
 	clock->steps[clock->step_nr++].size_ns = step.size_ns;
 }
 
@@ -104,7 +104,7 @@ system_clock_steps(struct system_clock *clock, uint64_t within_ms,
 
 	pthread_mutex_lock(&clock->lock);
 	for (uint32_t i = 0; i < clock->step_nr; i++) {
-		uint64_t ago_ms = (env_mono_ns(clock->machine) - clock->steps[i].at_ns) / MS;
+		uint64_t ago_ms = (env_mono_ns(clock->machine) - clock->steps[i].at_ns) / MS_NS;
 
 		if (ago_ms <= within_ms)
 			ret_steps[nr++] = (struct clock_step){ago_ms, clock->steps[i].size_ns};

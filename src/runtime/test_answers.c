@@ -1,15 +1,15 @@
 /* Shared answers against their invariant, with random callers in virtual time. */
 #include "runtime/test_support.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/answers.h"
 #include "runtime/sim.h"
-
-#define MS 1000000ull
 
 enum { KEY_NR = 3, CALLER_NR = 40, CALL_NR = 50 };
 
@@ -36,7 +36,7 @@ fetch(void *arg, struct answer *answer)
 	assert_false(fetching[fact.key]);
 	fetching[fact.key] = true;
 	fetch_nr++;
-	co_sleep_ns(MS + below(10 * MS));
+	co_sleep_ns(MS_NS + below(10 * MS_NS));
 	fetching[fact.key] = false;
 	answer->data = mem_dup(&fact, sizeof(fact));
 	answer->len = sizeof(fact);
@@ -51,7 +51,7 @@ caller(void *arg)
 		struct question q = {.key = &key,
 				     .key_len = sizeof(key),
 				     .version = version += below(20) == 0,
-				     .since_ns = now - below(3) * 20 * MS,
+				     .since_ns = now - below(3) * 20 * MS_NS,
 				     .fetch = fetch,
 				     .arg = &key};
 		struct answer *answer;
@@ -67,7 +67,7 @@ caller(void *arg)
 			assert_true(xs_now_ns(co_xs()) > now); /* no stored failure */
 			failed_nr++;
 		}
-		co_sleep_ns(below(5 * MS));
+		co_sleep_ns(below(5 * MS_NS));
 	}
 	return 0;
 }
@@ -99,7 +99,7 @@ large_run(void *arg)
 			      fetches[] = {1, 2, 3, 3, 4, 4, 4, 5};
 	struct answer *answer;
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+	for (size_t i = 0; i < countof(keys); i++) {
 		struct question q = {&keys[i], sizeof(keys[i]), .fetch = fetch_large};
 
 		assert_int_equal(answers_get(&table, &q, &answer), 0);

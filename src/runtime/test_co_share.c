@@ -3,10 +3,9 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "runtime/co_share.h"
 #include "runtime/sim.h"
-
-#define MS 1000000ull
 
 enum { CALLER_NR = 20, RUN_MS = 10 };
 
@@ -30,7 +29,7 @@ run(void *arg)
 	uint32_t number = ++run_nr;
 
 	c->answer = (struct answer){xs_now_ns(co_xs()), c->key};
-	co_sleep_ns(RUN_MS * MS);
+	co_sleep_ns(RUN_MS * MS_NS);
 	return number == failing_run ? -DER_IO : 0;
 }
 
@@ -81,7 +80,7 @@ callers_run(int key_nr, uint64_t patience_ns, uint32_t failing)
 	failing_run = failing;
 	for (int i = 0; i < CALLER_NR; i++)
 		callers[i] = (struct caller){
-		    .arrives_ns = i * MS / 4, .patience_ns = patience_ns, .key = i % key_nr};
+		    .arrives_ns = i * MS_NS / 4, .patience_ns = patience_ns, .key = i % key_nr};
 	assert_int_equal(sim_create(1, &sim), 0);
 	conf.env = sim_env_create(sim, 0);
 	assert_int_equal(xs_create(&conf, &xs), 0);
@@ -100,21 +99,21 @@ callers_run(int key_nr, uint64_t patience_ns, uint32_t failing)
 static void
 test_two_runs_for_each_question(void **state)
 {
-	assert_int_equal(callers_run(3, 1000 * MS, 0), 0);
+	assert_int_equal(callers_run(3, 1000 * MS_NS, 0), 0);
 	assert_int_equal(run_nr, 2 * 3);
 }
 
 static void
 test_failure_is_not_shared(void **state)
 {
-	assert_int_equal(callers_run(1, 1000 * MS, 2), 1);
+	assert_int_equal(callers_run(1, 1000 * MS_NS, 2), 1);
 	assert_int_equal(run_nr, CALLER_NR);
 }
 
 static void
 test_patience_ends(void **state)
 {
-	assert_int_equal(callers_run(1, MS, 0), 0);
+	assert_int_equal(callers_run(1, MS_NS, 0), 0);
 	assert_int_equal(run_nr, CALLER_NR);
 }
 

@@ -8,6 +8,7 @@
  */
 #define LOG_FACILITY "array"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -157,7 +158,7 @@ part_len(const struct append *a)
 	uint64_t chunks = obj->shape.group_nr <= groups ? TX_OPS_MAX / 2 : groups;
 	uint64_t room;
 
-	if (__builtin_mul_overflow(chunks, a->chunk_cells, &room))
+	if (ckd_mul(&room, chunks, a->chunk_cells))
 		return len;
 	return MIN(len, room - a->off % a->chunk_cells);
 }

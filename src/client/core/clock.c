@@ -3,11 +3,12 @@
 
 #include "client/core/clock.h"
 
+#include <inttypes.h>
+
 #include "base/hlc.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "client/core/client.h"
-
-#define SEC 1000000000ull
 
 enum {
 	NEAR_S = 2,
@@ -32,13 +33,13 @@ tell_if_wrong(struct client_time *t, uint64_t own_ns, uint64_t servers_ns, uint6
 {
 	uint64_t told_ns = atomic_load(&t->told_ns);
 
-	if (apart(own_ns, servers_ns) <= WRONG_S * SEC ||
-	    (told_ns != 0 && mono_ns - told_ns < TELL_EVERY_S * SEC))
+	if (apart(own_ns, servers_ns) <= WRONG_S * SECOND_NS ||
+	    (told_ns != 0 && mono_ns - told_ns < TELL_EVERY_S * SECOND_NS))
 		return;
 	atomic_store(&t->told_ns, mono_ns);
-	log_err("the clock of this node is %llu s %s the servers' clocks; files get the servers' "
+	log_err("the clock of this node is %" PRIu64 " s %s the servers' clocks; files get the servers' "
 		"time. Synchronize the clock with NTP",
-		(apart(own_ns, servers_ns) + SEC / 2) / SEC,
+		(apart(own_ns, servers_ns) + SECOND_NS / 2) / SECOND_NS,
 		own_ns > servers_ns ? "ahead of" : "behind");
 }
 
@@ -66,12 +67,12 @@ client_time_ns(struct client *client)
 	uint64_t mono, seen = hlc_to_ns(client_hlc(client));
 
 	if (offset == 0)
-		return own + NEAR_S * SEC < seen ? seen : own;
+		return own + NEAR_S * SECOND_NS < seen ? seen : own;
 	mono = env_mono_ns(env);
 	/* The system time has made a step, or this node was suspended. */
-	if (seen > mono + offset + NEAR_S * SEC) {
+	if (seen > mono + offset + NEAR_S * SECOND_NS) {
 		offset = seen - mono;
 		atomic_store(&t->offset_ns, offset);
 	}
-	return apart(own, mono + offset) <= NEAR_S * SEC ? own : mono + offset;
+	return apart(own, mono + offset) <= NEAR_S * SECOND_NS ? own : mono + offset;
 }

@@ -2,6 +2,7 @@
 #ifndef CLIENT_CORE_JOB_ID_H
 #define CLIENT_CORE_JOB_ID_H
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* "" if the environment names none. */
@@ -10,7 +11,7 @@ job_id(void)
 {
 	const char *names[] = {getenv("DAOS_JOBID_ENV"), "DAOS_JOBID", "SLURM_JOB_ID", "PBS_JOBID"};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		char *value = names[i] != NULL ? getenv(names[i]) : NULL;
 
 		if (value != NULL && value[0] != '\0')

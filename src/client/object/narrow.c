@@ -1,4 +1,5 @@
 /* Classes that are too wide for the pool, on a system that narrows them (NARROW_CLASSES_ATTR). */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -45,7 +46,7 @@ is_first_narrowing(daos_oclass_id_t cid)
 {
 	static _Atomic daos_oclass_id_t told[16];
 
-	for (size_t i = 0; i < sizeof(told) / sizeof(told[0]); i++) {
+	for (size_t i = 0; i < countof(told); i++) {
 		daos_oclass_id_t found = OC_UNKNOWN;
 
 		if (atomic_compare_exchange_strong(&told[i], &found, cid))

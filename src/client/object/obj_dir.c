@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/ids/usage.h"
+#include "base/time_units.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
@@ -130,7 +131,7 @@ marking_op(struct op *op, void *arg)
 	MAP_PIN(map, cont->pool);
 	rc = m->drops ? 0 : extension_choose(cont, map, m->dir, &m->extension);
 	m->op = op;
-	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + ANSWER_MS * 1000000ull;
+	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + ANSWER_MS * MS_NS;
 	if (rc == 0)
 		rc = obj_open(cont, dir_header_oid(m->extension), DAOS_OO_RW, &m->header);
 	if (rc == 0)

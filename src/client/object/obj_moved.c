@@ -13,12 +13,13 @@
 #include "client/object/obj_moved.h"
 
 #include "base/cleanup.h"
+#include "base/time_units.h"
 #include "proto/leases.h"
 #include "proto/mgmt_defs.h"
 #include "proto/object/executed.h"
 #include "proto/opcodes.h"
 
-#define OLD_NS (MOVED_REPEAT_MS * 1000000ull)
+#define OLD_NS (MOVED_REPEAT_MS * MS_NS)
 
 struct asking {
 	struct obj_rpc rpc;

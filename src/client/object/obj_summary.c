@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/time_units.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_truncate.h"
 #include "proto/feature.h"
@@ -13,7 +14,6 @@
 #include "proto/opcodes.h"
 
 enum { UNLOCK_MS = 1000, BUSY_PAUSE_MIN_MS = 2, BUSY_PAUSE_MAX_MS = 2000 };
-#define MS_NS 1000000ull
 
 bool
 obj_has_summary(const struct obj *obj)

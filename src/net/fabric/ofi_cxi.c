@@ -8,6 +8,7 @@
  */
 #define LOG_FACILITY "net"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -67,7 +68,7 @@ ofi_cxi_domain_set(const struct ofi_net *net, struct fid_domain *domain)
 	char *mode = getenv("FI_CXI_RX_MATCH_MODE");
 	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < sizeof(protections) / sizeof(protections[0]); i++)
+	for (size_t i = 0; rc == 0 && i < countof(protections); i++)
 		rc = protect(net, domain, &protections[i]);
 	/* Up to libfabric 2.3 only the variable counts. */
 	if (rc == 0 && mode != NULL)

@@ -11,6 +11,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <net/if.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,7 +55,7 @@ lib_load(struct ofi_lib *lib)
 		return -DER_NOSYS;
 	}
 	/* Stays loaded for the life of the process: it cannot be unloaded safely. */
-	for (i = 0; i < sizeof(syms) / sizeof(syms[0]); i++) {
+	for (i = 0; i < countof(syms); i++) {
 		*syms[i].fn = dlsym(handle, syms[i].name);
 		if (*syms[i].fn == NULL) {
 			log_err("libfabric lacks %s", syms[i].name);

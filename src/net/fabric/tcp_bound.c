@@ -20,10 +20,9 @@
 #include <poll.h>
 #include <sys/resource.h>
 
+#include "base/time_units.h"
 #include "net/fabric/tcp_sock.h"
 #include "net/fabric/tls/tcp_tls.h"
-
-#define MS 1000000ull
 
 enum {
 	CONNS_ALWAYS = 8,
@@ -38,7 +37,7 @@ void
 tcp_budget_init(struct tcp_budget *budget, const struct net_conf *conf)
 {
 	budget->max = conf->conn_max;
-	budget->idle_ns = (conf->conn_idle_ms != 0 ? conf->conn_idle_ms : IDLE_MS) * MS;
+	budget->idle_ns = (conf->conn_idle_ms != 0 ? conf->conn_idle_ms : IDLE_MS) * MS_NS;
 }
 
 /* The process needs descriptors for other things too, and its limit may change while it runs. */
@@ -96,7 +95,7 @@ tcp_conn_opened(struct tcp_conn *conn)
 	if (!ep->is_client)
 		sweep_by(ep, conn->used_ns + ep->budget->idle_ns);
 	if (!ep->is_client && exceeds_share(ep, conn_max(ep)))
-		sweep_by(ep, conn->used_ns + TRIM_MS * MS);
+		sweep_by(ep, conn->used_ns + TRIM_MS * MS_NS);
 }
 
 void
@@ -126,8 +125,8 @@ unused_for(const struct tcp_conn *conn, uint64_t ns)
 void
 tcp_conn_revalidate(struct tcp_conn *conn)
 {
-	if (!conn->connecting && conn != conn->ep->receiving && unused_for(conn, CHECK_MS * MS) &&
-	    tcp_sock_shows(conn->fd, POLLRDHUP))
+	if (!conn->connecting && conn != conn->ep->receiving &&
+	    unused_for(conn, CHECK_MS * MS_NS) && tcp_sock_shows(conn->fd, POLLRDHUP))
 		tcp_conn_close(conn, false);
 }
 
@@ -179,7 +178,7 @@ static void
 server_trim(struct tcp_ep *ep, uint32_t max)
 {
 	while (ep->net->net.conn_nr >= max && exceeds_share(ep, max) &&
-	       close_one(ep, crowds_out_files(ep, max) ? 0 : UNUSED_MS * MS))
+	       close_one(ep, crowds_out_files(ep, max) ? 0 : UNUSED_MS * MS_NS))
 		;
 }
 
@@ -221,5 +220,5 @@ tcp_sweep(struct xs_timer *timer)
 	if (ep->conn_nr > 0)
 		sweep_by(ep, oldest_ns + idle_ns + idle_ns / 8);
 	if (exceeds_share(ep, max))
-		sweep_by(ep, now + TRIM_MS * MS);
+		sweep_by(ep, now + TRIM_MS * MS_NS);
 }

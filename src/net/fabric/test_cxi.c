@@ -1,6 +1,7 @@
 /* What we ask of the provider of Slingshot, as a stand-in sees it. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -128,7 +129,7 @@ test_keys(void **state)
 	static const char *const bad[] = {"",     "7",    "7:",   ":7",      "7:65536",
 					  "-1:7", "7:7x", "7:7:", "7:7:1:1", "4294967296:7"};
 
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		assert_int_equal(network_try(bad[i], false), -DER_INVAL);
 	expect_key(NULL, 0, 0);
 	expect_key("3:9", 3, 9);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 
 enum {
@@ -131,10 +132,10 @@ obj_atime_admit(struct cont_shard *cont)
 		return 0;
 	cont->atime_update_nr = 0;
 	if (cont->atimes_full_ns != 0) /* the others do not count too */
-		cont->atimes_full_ns = now_ns + FULL_MS * 1000000ull;
+		cont->atimes_full_ns = now_ns + FULL_MS * MS_NS;
 	rc = cont_vos(cont, false, &vos);
 	if (rc == 0 && vos != NULL)
 		rc = blocks_count(vos, &nr);
-	cont->atimes_full_ns = nr >= limit ? now_ns + FULL_MS * 1000000ull : 0;
+	cont->atimes_full_ns = nr >= limit ? now_ns + FULL_MS * MS_NS : 0;
 	return nr >= limit ? -DER_NOSPACE : rc;
 }

@@ -13,6 +13,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cluster/map/ec_layout.h"
 #include "proto/object/wide_proto.h"
 #include "proto/security/capability.h"
@@ -275,7 +276,7 @@ cost_take(struct obj_svc *svc, struct cont_shard *cont, const struct obj_charge 
 static uint64_t
 deadline_of(const struct obj_svc *svc, const struct rpc_in *in)
 {
-	uint64_t deadline_ns = xs_now_ns(svc->xs) + WAIT_MS * 1000000ull;
+	uint64_t deadline_ns = xs_now_ns(svc->xs) + WAIT_MS * MS_NS;
 
 	return in->deadline_ns != 0 && in->deadline_ns < deadline_ns ? in->deadline_ns
 								     : deadline_ns;

@@ -1,6 +1,7 @@
 /* RESERVE_GRANT: room on one target for the changes that a mount delays. */
 #define LOG_FACILITY "object"
 
+#include "base/time_units.h"
 #include "client/cont/cont_internal.h"
 #include "client/event/event.h"
 #include "client/lib/grant.h"
@@ -116,7 +117,7 @@ reserve_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + ANSWER_MS * 1000000ull;
+	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + ANSWER_MS * MS_NS;
 	rc = obj_open_any(cont, r->oid, DAOS_OO_RO, &obj);
 	for (uint32_t i = 0; obj != NULL && i < MAPS_MAX && (i == 0 || rc == -DER_STALE); i++)
 		rc = reserve_send(op, obj, r);

@@ -3,6 +3,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/pool_internal.h"
@@ -146,7 +147,7 @@ run_or_renew(void *arg, uint32_t i)
 	int rc;
 
 	while (i == 1 && !r->done) {
-		co_waitq_wait(&r->ended, xs_now_ns(r->op->ctx->xs) + RENEW_MS * 1000000ull);
+		co_waitq_wait(&r->ended, xs_now_ns(r->op->ctx->xs) + RENEW_MS * MS_NS);
 		op_for_each(r->nr, OBJ_PAR_MAX, renew, r);
 	}
 	if (i == 1)

@@ -6,6 +6,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -162,7 +163,7 @@ library_open(void)
 	bool found = handle != NULL;
 	int rv;
 
-	for (size_t i = 0; found && i < sizeof(symbols) / sizeof(symbols[0]); i++) {
+	for (size_t i = 0; found && i < countof(symbols); i++) {
 		*symbols[i].pointer = dlsym(handle, symbols[i].name);
 		found = *symbols[i].pointer != NULL;
 	}

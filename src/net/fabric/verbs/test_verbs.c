@@ -5,6 +5,7 @@
  */
 #include "net/rpc/test_client.h"
 
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "net/fabric/fabric_internal.h"
@@ -56,7 +57,7 @@ test_segments(void **state)
 	uint8_t head[VERBS_SEG_HEAD];
 	struct verbs_seg got;
 
-	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+	for (size_t i = 0; i < countof(good); i++) {
 		size_t len = VERBS_SEG_HEAD + good[i].len;
 
 		verbs_seg_encode(head, 5, &good[i]);

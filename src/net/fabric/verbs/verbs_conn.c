@@ -8,6 +8,7 @@
 #define LOG_FACILITY "net"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "base/hash.h"
@@ -191,7 +192,7 @@ qp_start(struct verbs_conn *conn)
 	static const enum ibv_qp_state states[] = {IBV_QPS_INIT, IBV_QPS_RTR, IBV_QPS_RTS};
 	const struct verbs_net *net = conn->ep->net;
 
-	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+	for (size_t i = 0; i < countof(states); i++) {
 		struct ibv_qp_attr attr = {.qp_state = states[i]};
 		int mask;
 

@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <net/if.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -75,7 +76,7 @@ lib_load(struct verbs_lib *lib)
 			dlerror());
 		return -DER_NOSYS;
 	}
-	for (size_t i = 0; i < sizeof(symbols) / sizeof(symbols[0]); i++) {
+	for (size_t i = 0; i < countof(symbols); i++) {
 		*symbols[i].fn = dlsym(handle, symbols[i].name);
 		if (*symbols[i].fn == NULL) {
 			log_err("librdmacm lacks %s; install rdma-core 28 or later",

@@ -12,6 +12,7 @@
 #include "base/code_probe.h"
 #include "base/iov.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/rpc/rpc_credit.h"
 #include "proto/feature.h"
 #include "server/dtx/dtx_group.h"
@@ -272,7 +273,7 @@ cells_pin(const struct obj_stream *s, uint64_t stripe, uint32_t members, uint64_
 	struct ec_bound *b = mem_new(struct ec_bound);
 	int rc = b == NULL ? -DER_NOMEM
 			   : ec_bind(s->svc->ec, s->cont, s->m->head.oid, s->m->head.shard,
-				     xs_now_ns(s->svc->xs) + PIN_MS * 1000000ull, b);
+				     xs_now_ns(s->svc->xs) + PIN_MS * MS_NS, b);
 
 	/* A member also refuses writes at the next epoch, which must not be the update's. */
 	return rc != 0 ? rc : ec_cells_hold(&b->g, &key, stripe, members, epoch - 2);

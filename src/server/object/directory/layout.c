@@ -5,9 +5,8 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/object/directory/directory.h"
-
-#define MS 1000000ull
 
 enum {
 	PAUSE_MS = 1000,  /* after the last request of a widener */
@@ -187,7 +186,7 @@ obj_dir_pause(struct obj_svc *svc, const struct cont_shard *cont, const struct o
 	if (p->key == key && p->widener != head->dir.widener && now_ns < p->until_ns)
 		return -DER_BUSY;
 	*p = (struct dir_pause){
-	    .key = key, .until_ns = now_ns + PAUSE_MS * MS, .widener = head->dir.widener};
+	    .key = key, .until_ns = now_ns + PAUSE_MS * MS_NS, .widener = head->dir.widener};
 	return 0;
 }
 
@@ -215,5 +214,5 @@ obj_dir_was_paused(struct obj_svc *svc, uint64_t key)
 {
 	const struct dir_pause *p = pause_of(svc, key);
 
-	return p->key == key && xs_now_ns(svc->xs) < p->until_ns + RETRY_MS * MS;
+	return p->key == key && xs_now_ns(svc->xs) < p->until_ns + RETRY_MS * MS_NS;
 }

@@ -2,10 +2,9 @@
  * tells the mounts that keep a lock when somebody is waiting for it. */
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "proto/session.h"
 #include "server/object/locks/locks_internal.h"
-
-#define MS 1000000ull
 
 enum {
 	WAITERS_MAX = 1024, /* each occupies a handler */
@@ -39,7 +38,7 @@ session_slot(struct obj_svc *svc, uint64_t id)
 static bool
 is_recent(const struct obj_svc *svc, uint64_t then_ns)
 {
-	return then_ns != 0 && xs_now_ns(svc->xs) - then_ns < ALIVE_MS * MS;
+	return then_ns != 0 && xs_now_ns(svc->xs) - then_ns < ALIVE_MS * MS_NS;
 }
 
 uint32_t *
@@ -141,7 +140,7 @@ waiters_dismiss(struct list *among, const struct lock_record *wanted)
 void co_fn
 lock_queue_give_way(struct lock_call *c)
 {
-	uint64_t until_ns = xs_now_ns(c->svc->xs) + TURN_MS * MS;
+	uint64_t until_ns = xs_now_ns(c->svc->xs) + TURN_MS * MS_NS;
 
 	while (is_others_turn(c->file, &c->m.req.wanted) && xs_now_ns(c->svc->xs) < until_ns)
 		co_waitq_wait(&c->file->turn_ended, until_ns);
@@ -183,7 +182,7 @@ file_inspect(struct lock_call *c)
 	if (c->in->map_ver != c->cont->pool->map_ver)
 		return -DER_STALE;
 	co_mutex_lock(&f->merging);
-	if (f->read_ns == 0 || xs_now_ns(c->svc->xs) - f->read_ns >= POLL_MS * MS) {
+	if (f->read_ns == 0 || xs_now_ns(c->svc->xs) - f->read_ns >= POLL_MS * MS_NS) {
 		rc = lock_records_read(c);
 		waiters_call(f);
 	}
@@ -214,8 +213,8 @@ answer_due_ns(const struct lock_call *c, uint32_t ms)
 {
 	const uint64_t now_ns = xs_now_ns(c->svc->xs);
 
-	return c->in->deadline_ns < now_ns + ms * MS * 2 ? now_ns / 2 + c->in->deadline_ns / 2
-							 : now_ns + ms * MS;
+	return c->in->deadline_ns < now_ns + ms * MS_NS * 2 ? now_ns / 2 + c->in->deadline_ns / 2
+							    : now_ns + ms * MS_NS;
 }
 
 static bool
@@ -249,7 +248,7 @@ recall_await(struct lock_call *c, struct waiter *w)
 	list_push_back(&c->file->watchers, &w->link);
 	waiters_call(c->file);
 	while (rc == 0 && !w->called && caller_keeps(c)) {
-		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + POLL_MS * MS);
+		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + POLL_MS * MS_NS);
 		if (!w->called && (xs_now_ns(c->svc->xs) >= until_ns || caller_is_revoked(c)))
 			return 0;
 		rc = w->called ? 0 : file_inspect(c);
@@ -273,7 +272,7 @@ turn_await(struct lock_call *c, struct waiter *w)
 			c->rep.result = LOCK_HELD;
 			break;
 		}
-		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + POLL_MS * MS);
+		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + POLL_MS * MS_NS);
 		if (!w->called && (rc = file_inspect(c)) == 0 && holder_is_gone(c))
 			break;
 	}
@@ -289,7 +288,8 @@ lock_queue_wait(struct lock_call *c)
 	uint32_t *nr = watches ? &t->watcher_nr : &t->waiter_nr;
 	struct waiter w = {.wanted = &c->m.req.wanted,
 			   .recalls = c->m.req.op == LOCK_OP_RECALL,
-			   .since_ns = (int64_t)(xs_now_ns(c->svc->xs) - c->m.req.waited_ms * MS)};
+			   .since_ns =
+			       (int64_t)(xs_now_ns(c->svc->xs) - c->m.req.waited_ms * MS_NS)};
 	int rc;
 
 	list_del(&frame->update.link); /* a fence need not wait for this request */
@@ -307,7 +307,7 @@ lock_queue_wait(struct lock_call *c)
 	frame->begin_ns = xs_now_ns(c->svc->xs); /* the wait is no latency of the target */
 	lock_reply(c, rc);
 	if (rc == 0 && w.called && !list_empty(&w.link))
-		co_waitq_wait(&w.news, xs_now_ns(c->svc->xs) + TURN_MS * MS);
+		co_waitq_wait(&w.news, xs_now_ns(c->svc->xs) + TURN_MS * MS_NS);
 	list_del(&w.link);
 	if (w.called && !watches)
 		waiters_call(c->file);

@@ -9,6 +9,7 @@
 #include "base/iov.h"
 #include "base/le.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "server/object/locks/locks_internal.h"
 #include "store/vos/vos_reserve.h"
@@ -54,8 +55,6 @@ enum {
 	FLAG_EXTENDED = 1 << 0,
 	FLAG_XATTRS = 1 << 2,
 };
-
-#define SECOND_NS 1000000000ull
 
 static uint64_t
 field_get(const uint8_t *inode, size_t off)

@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/xs.h"
 #include "server/object/wide/wide_internal.h"
 
@@ -19,7 +20,6 @@ enum {
 	WAIT_MS = 2000,
 	WAITERS_MAX = 1024, /* of a target; each occupies a handler */
 };
-#define MS_NS 1000000ull
 
 struct lock {
 	struct list link;

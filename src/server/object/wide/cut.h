@@ -2,11 +2,10 @@
 #ifndef SERVER_WIDE_CUT_H
 #define SERVER_WIDE_CUT_H
 
+#include "base/time_units.h"
 #include "proto/object/mark_defs.h"
 #include "proto/security/capability.h"
 #include "server/object/wide/wide_internal.h"
-
-#define MS_NS 1000000ull
 
 /* --- own_call.c: requests that a target sends in its own name --- */
 

@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "server/object/wide/wide_internal.h"
 
 enum {
@@ -28,7 +29,7 @@ enum {
 #define WHOLE_SHARD 0
 #define TRUNCATION  UINT64_MAX
 
-#define SPAN_NS (OBJ_SPAN_MS * 1000000ull)
+#define SPAN_NS (OBJ_SPAN_MS * MS_NS)
 
 struct span_entry {
 	uint64_t key;

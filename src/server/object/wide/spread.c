@@ -14,6 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/co_share.h"
 #include "server/dtx/dtx_group.h"
 #include "server/object/wide/wide_internal.h"
@@ -22,7 +23,6 @@ enum {
 	SPREADS_MAX = 1024, /* of a target, whose other handlers have to serve the groups */
 	ANSWER_MS = 3000,   /* for all groups */
 };
-#define MS_NS 1000000ull
 
 struct answer {
 	struct obj_query_rep found;

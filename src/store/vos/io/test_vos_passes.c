@@ -3,6 +3,7 @@
 #include "store/vos/test_vos_frame.h"
 
 #include <endian.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 
 #include "base/coding/crc.h"
@@ -91,7 +92,7 @@ writes(struct with_pool *w)
 	};
 
 	check_rc(use_checksums(w), 0);
-	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+	for (size_t i = 0; i < countof(values); i++)
 		check_rc(value_write(w, &values[i]), 0);
 	return 0;
 }
