@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -101,7 +102,7 @@ xattr_travels(const char *name)
 	static const char *const local[] = {"security.selinux", "trusted.lov",  "trusted.lma",
 					    "trusted.lmv",      "trusted.link", "trusted.som"};
 
-	for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++)
+	for (size_t i = 0; i < countof(local); i++)
 		if (strcmp(name, local[i]) == 0)
 			return false;
 	return starts_with(name, "user.") || starts_with(name, "trusted.") ||

@@ -7,6 +7,7 @@
  * the next run with the same arguments removes both.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 #include <uuid/uuid.h>
@@ -131,7 +132,7 @@ object_props(struct clone *c, daos_prop_t **ret)
 {
 	static const uint32_t types[] = {DAOS_PROP_CO_LAYOUT_TYPE, DAOS_PROP_CO_LAYOUT_VER,
 					 DAOS_PROP_CO_ROOTS, DAOS_PROP_CO_ALLOCED_OID};
-	enum { NR = sizeof(types) / sizeof(types[0]) };
+	enum { NR = countof(types) };
 	const char *owner_only = "A::OWNER@:rwdtTaAo";
 	daos_prop_t *prop = daos_prop_alloc(NR + 1);
 	struct daos_acl *acl = NULL;

@@ -1,4 +1,5 @@
 /* What a copy of a container takes over besides the data: properties, ACL and attributes. */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ static const uint32_t numbers[] = {
     DAOS_PROP_CO_SCRUBBER_DISABLED,
 };
 enum {
-	NUMBER_NR = sizeof(numbers) / sizeof(numbers[0]),
+	NUMBER_NR = countof(numbers),
 	GROUP_IDX = NUMBER_NR,
 	ACL_IDX,
 	OWN_IDX,

@@ -13,6 +13,7 @@
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 #include "toolkit/target/explain.h"
 #include "toolkit/target/links.h"
 #include "mover/remote/remote.h"
@@ -738,7 +739,7 @@ bool
 handles_await(uint32_t *waited_ms)
 {
 	*waited_ms += HANDLES_PAUSE_MS;
-	return *waited_ms <= HANDLES_WAIT_MS && dc_sleep(HANDLES_PAUSE_MS * 1000000ULL) == 0;
+	return *waited_ms <= HANDLES_WAIT_MS && dc_sleep(HANDLES_PAUSE_MS * MS_NS) == 0;
 }
 
 int

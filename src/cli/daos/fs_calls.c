@@ -1,5 +1,6 @@
 /* daos filesystem query: what a mount has been asked to do, and where the time went. */
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
@@ -76,7 +77,7 @@ calls_show(struct cli *cli, const struct dfuse_calls *now, const struct dfuse_ca
 	fprintf(out, rates ? "\nIn the last %.1f s:\n" : "\nSince dfuse started, %.0f s ago:\n",
 		seconds);
 	cli_table_end(table, out, "No calls.\n");
-	for (size_t i = 0; i < sizeof(waits) / sizeof(waits[0]); i++) {
+	for (size_t i = 0; i < countof(waits); i++) {
 		fprintf(out, "%s %s %s", i == 0 ? "Waited for" : ",", waits[i].text,
 			time_text(waits[i].ns, text));
 		json_object_set_new(waited, waits[i].key, json_real((double)waits[i].ns / 1e9));

@@ -1,5 +1,6 @@
 /* daos filesystem check and scan. */
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -21,7 +22,7 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 	    {"evict", DFS_CHECK_EVICT_ALL}, {"foreign", DFS_CHECK_FOREIGN},
 	    {"quick", DFS_CHECK_READ},      {"unlink", DFS_CHECK_UNLINK},
 	};
-	const size_t known_nr = sizeof(known) / sizeof(known[0]);
+	const size_t known_nr = countof(known);
 	const char *text = cli_value(cli, "flags");
 
 	while (text != NULL && *text != '\0') {

@@ -1,4 +1,5 @@
 /* daos container list-handles: who has a container open. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "cli/daos/quota.h"
@@ -33,7 +34,7 @@ static void
 handles_show(struct cli *cli, const Quota__HandlesRep *rep)
 {
 	static const char *const titles[] = {"User", "Node", "Job", "Age", "Mode"};
-	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	struct cli_table *table = cli_table_create(titles, countof(titles));
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < rep->n_handles; i++) {

@@ -1,5 +1,6 @@
 /* The commands of the mover. Each prints for people what the response holds for -j. */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -39,7 +40,7 @@ counts_print(const struct mover *m)
 	FILE *out = cli_out(cli_of(m->ui));
 	char bytes[BYTES_STR_LEN];
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (rows[i].shows_zero || json_u64(stats, rows[i].key) > 0)
 			fprintf(out, "    %-12s %" PRIu64 "\n", rows[i].title,
 				json_u64(stats, rows[i].key));

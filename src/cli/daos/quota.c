@@ -2,6 +2,7 @@
 #include "cli/daos/quota.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -93,7 +94,7 @@ usage_merge(json_t *cont, json_t *row)
 	if (row == NULL)
 		return;
 	usage = json_object();
-	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
+	for (size_t i = 0; i < countof(members); i++)
 		json_object_set(usage, members[i], json_object_get(row, members[i]));
 	json_object_set_new(cont, "usage", usage);
 }

@@ -7,6 +7,7 @@
  *	certificates	{"directory", "renew", "agents", "admins"} -> {"certificates"}
  *	redundancy	{"domains", "rd_fac" or null} -> {"rd_fac", "data_members"}
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -78,7 +79,7 @@ main(int argc, char **argv)
 		     {"certificates", certificates_run},
 		     {"redundancy", redundancy_run}};
 
-	for (size_t i = 0; argc == 2 && i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+	for (size_t i = 0; argc == 2 && i < countof(verbs); i++) {
 		if (strcmp(argv[1], verbs[i].name) == 0) {
 			json_error_t error;
 			json_auto_t *request = json_loadf(stdin, 0, &error);

@@ -1,4 +1,5 @@
 /* dmg system history. The server sends all entries, and this filters them. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include <daos_errno.h>
@@ -89,7 +90,7 @@ entries_print(FILE *out, const json_t *entries)
 {
 	static const char *const titles[] = {"Time",      "User",  "Node",   "Job",
 					     "Operation", "Label", "Result", "Details"};
-	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	struct cli_table *table = cli_table_create(titles, countof(titles));
 
 	cli_table_ragged(table);
 	json_array_each (e, entries) {

@@ -1,4 +1,5 @@
 /* dmg system list-keys and revoke-key. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include <daos_errno.h>
@@ -24,7 +25,7 @@ run_system_list_keys(struct cli *cli)
 
 	if (rc != 0)
 		return rc;
-	table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	table = cli_table_create(titles, countof(titles));
 	cli_table_ragged(table);
 	json_array_foreach (json_object_get(rep, "keys"), i, key)
 		cli_table_row(table, (const char *[]){

@@ -10,6 +10,7 @@
 #include <fnmatch.h>
 #include <limits.h>
 #include <spawn.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -229,7 +230,7 @@ extra_file_collect(struct collection *c, int dir_fd, const char *name)
 	size_t size = 0;
 	ssize_t len;
 
-	for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+	for (size_t i = 0; i < countof(patterns); i++)
 		is_log |= fnmatch(patterns[i], name, 0) == 0;
 	if (!is_log || strcasestr(name, "key") != NULL ||
 	    fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(st.st_mode))

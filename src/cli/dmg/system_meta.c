@@ -1,4 +1,5 @@
 /* dmg system: the attributes and the properties of the system. */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -113,7 +114,7 @@ static const struct system_prop {
     {"pool_scrub_mode", .pool_prop = "scrub"},
     {"pool_scrub_thresh", .pool_prop = "scrub_thresh"},
 };
-enum { PROP_NR = sizeof(props) / sizeof(props[0]) };
+enum { PROP_NR = countof(props) };
 
 /* value: NULL for reading. */
 static int

@@ -1,4 +1,5 @@
 /* dmg system top. */
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -33,7 +34,7 @@ static const struct column {
     {"Put Off/s", "put_off_per_second", AS_NUMBER},
     {"Limited", "limited", AS_FLAG},
 };
-enum { COLUMN_NR = sizeof(columns) / sizeof(columns[0]) };
+enum { COLUMN_NR = countof(columns) };
 
 static const char *
 cell_text(const struct column *column, const json_t *row, char text[NAME_TEXT_LEN])

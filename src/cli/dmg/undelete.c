@@ -1,4 +1,6 @@
 /* dmg container list-destroyed, list-protected, undelete, purge and unprotect. */
+#include <stdcountof.h>
+
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
@@ -34,7 +36,7 @@ run_cont_list_protected(struct cli *cli)
 
 	if (rc != 0)
 		return rc;
-	table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	table = cli_table_create(titles, countof(titles));
 	json_array_each (c, list)
 		cli_table_row(table, (const char *[]){json_cell(c, "label"), json_cell(c, "uuid"),
 						      json_cell(c, "owner")});

@@ -4,6 +4,7 @@
  * It gets those of engines from the telemetry port of daos_server, and those of clients from their
  * files. Both go through the same parser, so they are filtered and printed alike.
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -120,7 +121,7 @@ is_wanted(struct cli *cli, const json_t *set)
 	};
 	bool filtered = false, matches = false;
 
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+	for (size_t i = 0; i < countof(kinds); i++) {
 		filtered |= cli_flag(cli, kinds[i].flag);
 		matches |= cli_flag(cli, kinds[i].flag) && kinds[i].matches;
 	}

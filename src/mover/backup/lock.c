@@ -5,6 +5,7 @@
  * outlive this process takes each lock too (side_claim()).
  */
 
+#include "base/time_units.h"
 #include "mover/backup/backup.h"
 #include <sys/param.h>
 
@@ -104,7 +105,7 @@ lock_other_test(struct backup *b)
 		for (uint32_t ms = 0;
 		     (rc = claim_test(&who, &claim)) == -DER_BUSY && ms < PART_WAIT_MS;
 		     ms += PAUSE_MAX_MS)
-			dc_sleep(PAUSE_MAX_MS * 1000000ULL);
+			dc_sleep(PAUSE_MAX_MS * MS_NS);
 		daos_cont_close(who.coh, NULL);
 	}
 	daos_pool_disconnect(poh, NULL);

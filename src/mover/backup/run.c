@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/list.h"
+#include "base/time_units.h"
 #include "mover/backup/backup.h"
 
 enum {
@@ -344,7 +345,7 @@ static void
 checkpoint_if_due(struct copy *c)
 {
 	struct backup *b = container_of(c, struct backup, copy);
-	bool due = monotonic_ns() - b->checkpoint_ns > CHECKPOINT_S * 1000000000ULL;
+	bool due = monotonic_ns() - b->checkpoint_ns > CHECKPOINT_S * SECOND_NS;
 	uint64_t draft;
 	int rc;
 

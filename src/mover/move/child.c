@@ -1,5 +1,6 @@
 /* The child's side of the move's requests (ops.h). It uses only the public API. */
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -96,7 +97,7 @@ prop_reply(struct request *q, const struct daos_prop_entry *e)
 	} else if (e->dpe_type == DAOS_PROP_CO_ACL) {
 		codec_wr_blob(&q->reply, acl, sizeof(*acl) + acl->dal_len);
 	} else if (e->dpe_type == DAOS_PROP_CO_ROOTS) {
-		for (size_t i = 0; i < sizeof(roots->cr_oids) / sizeof(roots->cr_oids[0]); i++)
+		for (size_t i = 0; i < countof(roots->cr_oids); i++)
 			wire_wr_oid(&q->reply, roots->cr_oids[i]);
 	} else {
 		codec_wr_str(&q->reply, e->dpe_str);

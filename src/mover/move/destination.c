@@ -6,6 +6,7 @@
  * exclusively, and withdraws that right. Any other ACL means that somebody else may have written.
  */
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <uuid/uuid.h>
@@ -343,7 +344,7 @@ copy_hand_over(struct moving *g)
 					 DAOS_PROP_CO_SCRUBBER_DISABLED};
 	static const uint32_t own_types[] = {PROP_CO_SNAP_SCHEDULE, PROP_CO_PROTECT,
 					     PROP_CO_USER_DIRECTORIES};
-	enum { NR = sizeof(types) / sizeof(types[0]), OWN_NR = 3 };
+	enum { NR = countof(types), OWN_NR = 3 };
 	struct daos_prop_entry entries[1 + NR + OWN_NR] = {{
 	    .dpe_type = DAOS_PROP_CO_LABEL,
 	    .dpe_str = g->cont->label[0] != '\0' ? g->cont->label : (char *)DAOS_PROP_NO_CO_LABEL,

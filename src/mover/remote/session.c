@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -88,7 +89,7 @@ calls_send(struct session *s)
 	ssize_t nr;
 
 	for (struct list *at = s->sending.next;
-	     at != &s->sending && msg.msg_iovlen + 3 <= sizeof(iov) / sizeof(*iov); at = at->next) {
+	     at != &s->sending && msg.msg_iovlen + 3 <= countof(iov); at = at->next) {
 		struct remote_call *c = container_of(at, struct remote_call, link);
 		const struct iovec parts[] = {{c->header, WIRE_HEADER_BYTES},
 					      {c->args.base, c->args.len},

@@ -12,11 +12,13 @@
 #include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/time_units.h"
 #include "toolkit/control/http.h"
 #include "mover/s3/s3_internal.h"
 #include "client/lib/for_dfs.h"
@@ -346,7 +348,7 @@ attempt_wait(struct attempt *a)
 		if (driver == a && !a->done)
 			curl_multi_poll(multi, NULL, 0, POLL_MS, NULL);
 		if (!a->done)
-			dc_sleep(driver == a ? 1 : POLL_MS * 1000000ULL);
+			dc_sleep(driver == a ? 1 : POLL_MS * MS_NS);
 	}
 	if (driver == a)
 		driver = NULL;
@@ -445,7 +447,7 @@ refusal_errno(long status, const char *code)
 
 	if (strstr(code, "QuotaExceeded") != NULL) /* servers put their own names before it */
 		return EDQUOT;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (rows[i].status != 0 ? rows[i].status == status
 					: strcmp(rows[i].code, code) == 0)
 			return rows[i].err;
@@ -666,7 +668,7 @@ attempt_in_window(struct s3 *s3, struct attempt *a)
 	pthread_mutex_lock(&s3->window_lock);
 	while (waits && s3->window != 0 && s3->flying_nr >= s3->window) {
 		pthread_mutex_unlock(&s3->window_lock);
-		dc_sleep(WINDOW_POLL_MS * 1000000ULL);
+		dc_sleep(WINDOW_POLL_MS * MS_NS);
 		pthread_mutex_lock(&s3->window_lock);
 	}
 	s3->flying_nr += waits;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -308,8 +309,7 @@ block_size_parse(struct du *k, const char *text)
 	if (letter != NULL) {
 		unit++;
 		for (const char *l = letters; l <= letter; l++)
-			valid &=
-			    !__builtin_mul_overflow(n, strcmp(unit, "B") == 0 ? 1000 : 1024, &n);
+			valid &= !ckd_mul(&n, n, strcmp(unit, "B") == 0 ? 1000 : 1024);
 		unit += strcmp(unit, "B") == 0 || strcmp(unit, "iB") == 0 ? strlen(unit) : 0;
 	}
 	k->block_bytes = n;

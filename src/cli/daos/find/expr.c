@@ -6,6 +6,8 @@
 #include <grp.h>
 #include <locale.h>
 #include <pwd.h>
+#include <stdckdint.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -65,7 +67,7 @@ range_of_count(struct expr *e, char sign, int64_t n, int64_t unit)
 {
 	int64_t top;
 
-	if (__builtin_mul_overflow(n, unit, &top))
+	if (ckd_mul(&top, n, unit))
 		return false;
 	e->lo = sign == '+' ? top + 1 : sign == '-' ? INT64_MIN : top - unit + 1;
 	e->hi = sign == '+' ? INT64_MAX : sign == '-' ? top - unit : top;
@@ -132,7 +134,7 @@ take_date(struct parser *k, const struct primary *row, const char *arg, struct e
 {
 	time_t time;
 
-	if (!cli_time_parse(arg, &time) || __builtin_mul_overflow(time, SIGNED_SECOND_NS, &e->lo))
+	if (!cli_time_parse(arg, &time) || ckd_mul(&e->lo, time, SIGNED_SECOND_NS))
 		return CLI_TIME_FORMS;
 	e->lo++;
 	e->hi = INT64_MAX;
@@ -255,7 +257,7 @@ take_regex_type(struct parser *k, const struct primary *row, const char *arg, st
 	    {"sed", RE_SYNTAX_SED},
 	};
 
-	for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++) {
+	for (size_t i = 0; i < countof(types); i++) {
 		k->regex_syntax = types[i].syntax;
 		if (strcmp(arg, types[i].name) == 0)
 			return NULL;

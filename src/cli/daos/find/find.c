@@ -3,6 +3,7 @@
  * whole expression is evaluated here on the others.
  */
 #include <fnmatch.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -47,8 +48,7 @@ ns_of(struct timespec t)
 {
 	int64_t ns;
 
-	if (__builtin_mul_overflow(t.tv_sec, SIGNED_SECOND_NS, &ns) ||
-	    __builtin_add_overflow(ns, t.tv_nsec, &ns))
+	if (ckd_mul(&ns, t.tv_sec, SIGNED_SECOND_NS) || ckd_add(&ns, ns, t.tv_nsec))
 		return t.tv_sec < 0 ? INT64_MIN : INT64_MAX;
 	return ns;
 }

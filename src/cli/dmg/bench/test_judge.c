@@ -1,6 +1,7 @@
 /* The decisions of `dmg system bench`, on fixed numbers. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include <daos_errno.h>
@@ -128,7 +129,7 @@ test_the_limit(void **state)
 	    {{40, 100, 114, 125, 95}, "processors"}, {{40, 100, 45, 125, 95}, "processors"},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++)
+	for (size_t i = 0; i < countof(cases); i++)
 		assert_string_equal(bench_limit(&cases[i].totals), cases[i].limit);
 }
 

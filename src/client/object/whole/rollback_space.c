@@ -23,6 +23,7 @@
 #include "base/bisect.h"
 #include "base/mem.h"
 #include "base/ids/usage.h"
+#include "base/time_units.h"
 #include "client/cont/cont.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
@@ -436,7 +437,7 @@ rank_ask(struct op *op, struct pool *pool, uint32_t rank, Eng__PoolQueryRep **re
 
 		if (rc == 0 || rc == -DER_NOMEM || rc == -DER_NO_HDL || try == ASK_TRIES)
 			return rc;
-		rc = op_sleep(op, ASK_PAUSE_MS * 1000000ULL);
+		rc = op_sleep(op, ASK_PAUSE_MS * MS_NS);
 		if (rc == 0)
 			rc = pool_refresh(op, pool, atomic_load(&pool->map_ver));
 		if (rc != 0 || rank_is_down(pool, rank))

@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -36,7 +37,7 @@ extras_find(void)
 	    {"dc_cont_silence", &x.silence},
 	};
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		void *address = dlsym(RTLD_DEFAULT, rows[i].name);
 
 		if (i == 0 || x.check_permissions != NULL)

@@ -5,6 +5,7 @@
  * the reply. No queue exists, so the child holds at most one request and one reply for each thread.
  */
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -270,7 +271,7 @@ request_run(struct request *q, uint32_t op)
 {
 	int rc = ENOSYS;
 
-	for (size_t i = 0; i < sizeof(op_tables) / sizeof(op_tables[0]); i++)
+	for (size_t i = 0; i < countof(op_tables); i++)
 		for (const struct child_op *row = op_tables[i]; row->fn != NULL; row++)
 			if (row->op == op)
 				rc = op_run(q, row);

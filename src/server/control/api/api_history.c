@@ -1,6 +1,7 @@
 /* Recording the calls of administrators, and listing the history: see api_history.h. */
 #include "server/control/api/api_history.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -275,7 +276,7 @@ entry_json(const History__Entry *e)
 	};
 	json_t *o = json_object();
 
-	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
+	for (size_t i = 0; i < countof(members); i++)
 		json_object_set_new(o, members[i][0], cli_json_text(members[i][1]));
 	json_object_set_new(o, "time_ms", json_integer((json_int_t)e->time_ms));
 	return o;

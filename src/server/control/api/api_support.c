@@ -8,6 +8,7 @@
 #define LOG_FACILITY "control"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -118,7 +119,7 @@ is_secret(const struct server_conf *conf, const char *line)
 	bool secret = has_value(line, conf->fabric_auth_key) ||
 		      is_part_of(line, conf->encryption_key_command);
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		secret |= strcasestr(line, words[i]) != NULL;
 	for (unsigned i = 0; i < conf->engines_count; i++)
 		secret |= has_value(line, conf->engines[i].fabric_auth_key) ||

@@ -23,6 +23,7 @@
 
 #include "base/log.h"
 #include "base/os/file_sync.h"
+#include "base/time_units.h"
 #include "toolkit/control/certs.h"
 #include "toolkit/control/http.h"
 #include "toolkit/control/met.h"
@@ -245,7 +246,7 @@ is_revoked_in_copies(struct api *api, const char *id)
 
 		snprintf(path, sizeof(path), "%.4000s/" COPY_FILE, conf->engines[i].scm_dir);
 		if (stat(path, &st) == 0)
-			stamp += st.st_mtim.tv_sec * 1000000000ull + st.st_mtim.tv_nsec;
+			stamp += st.st_mtim.tv_sec * SECOND_NS + st.st_mtim.tv_nsec;
 	}
 	if (stamp != a->copies_stamp) {
 		json_decref(a->revoked);

@@ -15,6 +15,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "toolkit/control/certs.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -23,7 +24,6 @@
 #include "server/control/health/health.h"
 
 enum {
-	DAY_S = 86400,
 	POLL_MS = 3600 * 1000, /* at the certificates, while none ends soon */
 	SEEN_S = 3600, /* a caller's certificate is reported for so long after it was shown */
 };

@@ -2,6 +2,8 @@
  * The findings that this server shows. They are those of the management service. If that does not
  * judge, the server says so, and adds what the states of the ranks tell.
  */
+#include <stdcountof.h>
+
 #include <daos_errno.h>
 
 #include "toolkit/cmdline/cli.h"
@@ -27,7 +29,7 @@ static const char *const state_names[] = {
     [SYS_ST_UNRESPONSIVE] = "unresponsive",
     [SYS_ST_ADMIN_EXCLUDED] = "adminexcluded",
 };
-#define STATE_NR (sizeof(state_names) / sizeof(state_names[0]))
+#define STATE_NR (countof(state_names))
 
 const char *
 rank_state_name(uint32_t state)

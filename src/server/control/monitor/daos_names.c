@@ -2,6 +2,7 @@
  * The metrics engine_* that the dashboard of DAOS reads, with its labels and units. It names pools
  * by uuid, and its counters have no suffix.
  */
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include "toolkit/metrics/prom.h"
@@ -146,7 +147,7 @@ void
 daos_names_write(FILE *out, const struct sup_engine *engines, const struct engine_answer *answers,
 		 uint32_t nr)
 {
-	for (size_t m = 0; m < sizeof(metrics) / sizeof(*metrics); m++) {
+	for (size_t m = 0; m < countof(metrics); m++) {
 		const char *name = metrics[m].name;
 
 		fprintf(out, "# HELP %s %s\n# TYPE %s %s\n", name, metrics[m].help, name,

@@ -1,5 +1,6 @@
 /* The busiest jobs in the metrics and on the status page. Both name users only with the setting
  * telemetry_owners. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "toolkit/metrics/prom.h"
@@ -60,7 +61,7 @@ jobs_write(FILE *out, struct api *api)
 	};
 	json_auto_t *rows = jobs_json(api);
 
-	for (size_t m = 0; m < sizeof(metrics) / sizeof(metrics[0]); m++) {
+	for (size_t m = 0; m < countof(metrics); m++) {
 		prom_metric(out, metrics[m][0], metrics[m][2]);
 		for (size_t i = 0; i < json_array_size(rows); i++)
 			sample_write(out, metrics[m][0], metrics[m][1], rows, i);

@@ -1,4 +1,5 @@
 /* The document behind the status page, /status.json. README.md lists its members. */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -33,7 +34,7 @@ may_run(const json_t *member)
 {
 	static const char *const states[] = {"joined", "ready", "unresponsive", "excluded"};
 
-	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+	for (size_t i = 0; i < countof(states); i++)
 		if (strcmp(json_str(member, "state"), states[i]) == 0)
 			return true;
 	return false;

@@ -2,6 +2,7 @@
  * Usage and quotas in the metrics and on the status page. Neither needs a certificate, so they name
  * owners and directories only with the setting telemetry_owners.
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -90,7 +91,7 @@ usage_write(FILE *out, struct api *api)
 	};
 	json_auto_t *rows = rows_get(api);
 
-	for (size_t m = 0; m < sizeof(metrics) / sizeof(metrics[0]); m++) {
+	for (size_t m = 0; m < countof(metrics); m++) {
 		prom_metric(out, metrics[m][0], metrics[m][2]);
 		json_array_each (row, rows) {
 			struct prom_labels labels = {0};

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -169,7 +170,7 @@ status(struct cli *cli, struct survey *s)
 		    "neither this server nor those of mgmt_svc_replicas that answer have "
 		    "a replica or a copy of the management service; run this on another "
 		    "server");
-	table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	table = cli_table_create(titles, countof(titles));
 	if (table == NULL)
 		return -DER_NOMEM;
 	ranks = json_array();

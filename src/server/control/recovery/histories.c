@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/hlc.h"
+#include "base/time_units.h"
 #include "toolkit/cmdline/cli.h"
 #include "server/mgmt/recovery/reconcile.h"
 
@@ -279,7 +280,7 @@ parted_at(const struct histories *h, const struct history *one, uint32_t rank)
 {
 	const bool is_first = one == &h->two[0];
 	const uint64_t known = mark_in(h->two[is_first].st, rank);
-	const uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
+	const uint64_t ahead = CEILING_AHEAD_MS * MS_NS * HLC_UNITS_PER_NS;
 
 	return is_first ? MAX(known, ahead + 1) - ahead : MAX(known, h->common_to);
 }

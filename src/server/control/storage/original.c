@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <ftw.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -22,7 +23,7 @@ is_original(const char *name)
 					    "daos_nvme.conf", "NEWBORNS",     "ZOMBIES"};
 	uuid_t pool;
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(name, names[i]) == 0)
 			return true;
 	return uuid_parse(name, pool) == 0;

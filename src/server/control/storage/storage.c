@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -35,7 +36,7 @@ is_leftover(const char *name)
 {
 	static const char *const prefixes[] = {COPY_FILE, NEWS_FILE, STAMPS_FILE, MS_PREFIX "."};
 
-	for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+	for (size_t i = 0; i < countof(prefixes); i++)
 		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
 			return strcmp(name, MS_PREFIX ".meta") != 0;
 	return false;

@@ -6,6 +6,8 @@
  */
 #define LOG_FACILITY "mgmt"
 
+#include <stdcountof.h>
+
 #include <daos_errno.h>
 
 #include "server/mgmt/apply/apply.h"
@@ -27,7 +29,7 @@ apply_note_change(struct ap *a)
 	    MS_CMD_QUOTA_SET,     MS_CMD_CONT_UNDELETE,    MS_CMD_KEYS_SET,
 	    MS_CMD_CONT_ROLLBACK};
 
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
+	for (size_t i = 0; i < countof(kinds); i++)
 		if (a->cmd->kind == kinds[i])
 			a->st->changed_ms = a->st->now_ms;
 }

@@ -6,6 +6,8 @@
 
 #include "server/mgmt/apply/old_rules.h"
 
+#include <stdcountof.h>
+
 #include <daos_cont.h>
 
 #include "server/mgmt/apply/apply.h"
@@ -326,7 +328,7 @@ old_apply(struct ap *a, int (*fn)(struct ap *a))
 	    [MS_CMD_REPLICA_DEL] = old_replica_del,
 	};
 	uint32_t kind = a->cmd->kind;
-	bool is_wrapped = kind < sizeof(wrappers) / sizeof(*wrappers) && wrappers[kind] != NULL;
+	bool is_wrapped = kind < countof(wrappers) && wrappers[kind] != NULL;
 	int rc;
 
 	if (kind == MS_CMD_SYS_UPGRADE && (a->cmd->features & (FEAT_LEVEL_10 | FEAT_LEVEL_11)) != 0)

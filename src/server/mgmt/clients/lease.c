@@ -19,6 +19,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/hold_report.h"
 #include "proto/session.h"
 #include "proto/object/use_proto.h"
@@ -320,7 +321,7 @@ static uint32_t co_fn
 tick(struct mgmt *mgmt, const struct term_state *term)
 {
 	uint64_t begin_ns = xs_now_fresh_ns(mgmt->xs);
-	uint64_t end_ns = begin_ns + TICK_MS * 1000000ull;
+	uint64_t end_ns = begin_ns + TICK_MS * MS_NS;
 	uint64_t ms;
 
 	mgmt->lease_tick_ns = begin_ns;

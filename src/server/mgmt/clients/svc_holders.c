@@ -16,6 +16,7 @@
 #include <daos_errno.h>
 
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "proto/deleg_defs.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
@@ -111,7 +112,7 @@ any_rank_works(struct mgmt *mgmt, const uint32_t *ranks, size_t nr)
 		const struct beat *b = ms_beat(mgmt, ranks[i], false);
 
 		if (b != NULL && b->seen_ns != 0 && !ms_rank_gone(mgmt, ranks[i]) &&
-		    b->stability.since_ns + SESSION_SILENT_MS * 1000000ull <= now_ns)
+		    b->stability.since_ns + SESSION_SILENT_MS * MS_NS <= now_ns)
 			return true;
 	}
 	return false;
@@ -138,12 +139,11 @@ progress_note(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionR
 {
 	struct st_report *report = &session->report;
 	const uint64_t now_ns = xs_now_fresh_ns(mgmt->xs), gap_ns = now_ns - report->heard_ns;
-	const bool wakes =
-	    !has_reported(mgmt, session) || gap_ns > DELEG_REPORT_GAP_MS * 1000000ull;
+	const bool wakes = !has_reported(mgmt, session) || gap_ns > DELEG_REPORT_GAP_MS * MS_NS;
 
 	report->stalled_ns = wakes || is_excused(mgmt, session->pool, req)
 				 ? 0
-				 : MIN(report->stalled_ns + gap_ns, req->stalled_ms * 1000000ull);
+				 : MIN(report->stalled_ns + gap_ns, req->stalled_ms * MS_NS);
 	report->heard_ns = now_ns;
 }
 
@@ -240,8 +240,7 @@ ms_holder_is_overdue(struct mgmt *mgmt, const struct st_handle *session, uint32_
 	if (waited_ms < SESSION_SILENT_MS)
 		return silent_ms >= DELEG_REPORT_MS;
 	return silent_ms >= SESSION_SILENT_MS ||
-	       (has_reported(mgmt, session) &&
-		session->report.stalled_ns >= STALLED_MS * 1000000ull);
+	       (has_reported(mgmt, session) && session->report.stalled_ns >= STALLED_MS * MS_NS);
 }
 
 /* Tell whether the targets of this map version know all delegations that the session uses. */

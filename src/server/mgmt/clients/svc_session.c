@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
@@ -163,7 +164,7 @@ engines_confirm(struct mgmt *mgmt, struct batch *b, uint64_t until_ns)
 		if (mgmt->stopping || xs_now_fresh_ns(mgmt->xs) >= until_ns)
 			return -DER_AGAIN;
 		if (round > 0)
-			co_sleep_ns(PAUSE_MS * 1000000ull);
+			co_sleep_ns(PAUSE_MS * MS_NS);
 		(void)ms_fanout(mgmt, OPC_ENG_REVOKE, &msg.base, NULL, answers, nr, ASK_MS);
 	}
 	/* Only a leader that was never replaced knows which ranks have no lease. */
@@ -200,8 +201,7 @@ is_unfenced(const struct st_fence *fence, const struct st_cont *cont)
 static bool
 is_wanted(const struct mgmt *mgmt, const struct st_fence *fence)
 {
-	return fence->wanted_ns != 0 &&
-	       xs_now_ns(mgmt->xs) < fence->wanted_ns + ATTEMPT_MS * 1000000ull;
+	return fence->wanted_ns != 0 && xs_now_ns(mgmt->xs) < fence->wanted_ns + ATTEMPT_MS * MS_NS;
 }
 
 /* Choose the session for the next batch. With a reason, the log tells of an open one. */
@@ -244,10 +244,10 @@ batch_run(struct mgmt *mgmt, struct batch *b, uint64_t kinds, uint64_t until_ns)
 	bool is_stored = true;
 	int rc;
 
-	if (xs_now_ns(mgmt->xs) > cont->batch_ns + BURST_GAP_MS * 1000000ull)
+	if (xs_now_ns(mgmt->xs) > cont->batch_ns + BURST_GAP_MS * MS_NS)
 		cont->batch_nr = 0;
 	if (++cont->batch_nr > BURST_NR) {
-		co_sleep_ns(PACE_MS * 1000000ull);
+		co_sleep_ns(PACE_MS * MS_NS);
 		cont = cont_find(mgmt, b->pool, b->cont);
 		job_want(mgmt, cont, kinds);
 	}
@@ -307,7 +307,7 @@ batch_await(struct mgmt *mgmt, struct st_cont **cont, uint64_t kinds, uint64_t u
 		list_del(&b->link);
 	}
 	for (uint32_t round = 0; is_spreading(mgmt, uuid) && round < PACE_MS / PAUSE_MS; round++)
-		co_sleep_ns(PAUSE_MS * 1000000ull);
+		co_sleep_ns(PAUSE_MS * MS_NS);
 	*cont = cont_find(mgmt, pool, uuid);
 	return rc;
 }
@@ -315,7 +315,7 @@ batch_await(struct mgmt *mgmt, struct st_cont **cont, uint64_t kinds, uint64_t u
 static int co_fn
 session_fence(struct mgmt *mgmt, struct st_cont *cont, uint64_t id, const char *reason)
 {
-	const uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ATTEMPT_MS * 1000000ull;
+	const uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ATTEMPT_MS * MS_NS;
 	uuid_t uuid;
 	int rc = 0;
 
@@ -404,7 +404,7 @@ static int co_fn
 kinds_tell(struct mgmt *mgmt, struct st_cont *cont, const Delegs__SessionsReq *msg,
 	   Delegs__SessionsRep *rep)
 {
-	const uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ATTEMPT_MS * 1000000ull;
+	const uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ATTEMPT_MS * MS_NS;
 	enum claims claims;
 	int rc = 0;
 

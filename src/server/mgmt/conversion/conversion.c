@@ -8,10 +8,13 @@
 
 #include "server/mgmt/conversion/conversion.h"
 
+#include <stdcountof.h>
+
 #include <daos_errno.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/conversion.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/apply/old_rules.h"
@@ -57,7 +60,7 @@ ms_conversion_judge(struct mgmt *mgmt, bool is_leader)
 static bool
 is_recent(const struct mgmt *mgmt, uint64_t heard_ns)
 {
-	return heard_ns != 0 && xs_now_fresh_ns(mgmt->xs) - heard_ns < CALL_EVERY_MS * 1000000ull;
+	return heard_ns != 0 && xs_now_fresh_ns(mgmt->xs) - heard_ns < CALL_EVERY_MS * MS_NS;
 }
 
 /* Returns NULL unless the rank's engine runs. */
@@ -94,7 +97,7 @@ clients_note(struct mgmt *mgmt, const struct ms_req *req)
 {
 	static const char *const fields[] = {"node", "cont_handle", "pool_handle", "handle"};
 
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
+	for (size_t i = 0; i < countof(fields); i++) {
 		const ProtobufCBinaryData *id = ms_req_field(req, fields[i]);
 		struct caller *c;
 

@@ -5,6 +5,7 @@
  */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <cmocka.h>
@@ -167,7 +168,7 @@ client_step(struct log *l)
 	    {MS_CMD_POOL_PROP_SET, &props.base},
 	    {MS_CMD_NODE_EXPIRE},
 	};
-	uint32_t i = draw(l, sizeof(steps) / sizeof(*steps));
+	uint32_t i = draw(l, countof(steps));
 	Ms__Cmd cmd = command(l, 0);
 
 	connect.handle = open.pool_handle = msg_uuid(pool_handle);
@@ -276,7 +277,7 @@ logs_hash(uint32_t release)
 static void
 test_old_logs_give_the_states_of_release_7(void **state)
 {
-	for (uint32_t i = 0; i < sizeof(releases) / sizeof(*releases); i++)
+	for (uint32_t i = 0; i < countof(releases); i++)
 		assert_int_equal(logs_hash(i), releases[i].hash);
 }
 
@@ -300,7 +301,7 @@ static void
 test_upgraded_logs_give_the_states_of_release_8(void **state)
 {
 	const uint64_t level_8 = 0x3ffeffffffe770f1;
-	const uint32_t release_nr = sizeof(releases) / sizeof(*releases);
+	const uint32_t release_nr = countof(releases);
 	uint64_t hash = 0;
 
 	for (uint32_t i = 0; i < 4 * LOG_NR; i++) {
@@ -405,7 +406,7 @@ failure_draw(struct log *l, uint32_t calm)
 	    MS_CMD_RANK_DOWN,     MS_CMD_TARGETS_LEAVE, MS_CMD_TARGETS_LEAVE,
 	    MS_CMD_TARGETS_LEAVE, MS_CMD_TARGET_FAILED, MS_CMD_TARGET_OUT,
 	    MS_CMD_TARGET_BACK,   MS_CMD_TARGET_ANEW,   MS_CMD_ABSENCE_CONFIRM};
-	enum { KIND_NR = sizeof(kinds) / sizeof(*kinds) };
+	enum { KIND_NR = countof(kinds) };
 	const struct st_pool *pool = state_pool(l->st, pool_id);
 	const uint32_t rank = draw(l, RANK_NR), choice = draw(l, KIND_NR + 10 + calm);
 	const struct st_target *t = state_target(pool, rank, draw(l, 2));
@@ -443,7 +444,7 @@ failure_draw(struct log *l, uint32_t calm)
 static void
 test_logs_with_failures_give_the_states_of_release_8(void **state)
 {
-	const uint32_t release_nr = sizeof(releases) / sizeof(*releases);
+	const uint32_t release_nr = countof(releases);
 	uint64_t hash = 0;
 
 	for (uint32_t i = 0; i < FAILURE_LOG_NR; i++) {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/bytes.h"
+#include "base/time_units.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/quota/ledger.h"
@@ -46,7 +47,7 @@ tally_judge(struct health *h, const struct tally *t, const struct st_cont *cont,
 		/* A program that was refused has often removed its unfinished file. */
 		if (t->limit[u] == 0 ||
 		    (!full && (t->unmet_ns[u] == 0 ||
-			       xs_now_ns(h->mgmt->xs) > t->unmet_ns[u] + RECENT_S * 1000000000ull)))
+			       xs_now_ns(h->mgmt->xs) > t->unmet_ns[u] + RECENT_S * SECOND_NS)))
 			continue;
 		health_say(
 		    h,

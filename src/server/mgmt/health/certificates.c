@@ -7,11 +7,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/clients/clients.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/records/keys.h"
 
-enum { DAY_S = 86400, CRITICAL_DAYS = 3, NAMED_NODES_MAX = 16 };
+enum { CRITICAL_DAYS = 3, NAMED_NODES_MAX = 16 };
 
 static void
 certificate_judge(struct health *h, const char *name)

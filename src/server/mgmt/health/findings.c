@@ -4,6 +4,7 @@
  */
 #include "server/mgmt/health/findings.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "proto/mgmt_defs.h"
@@ -160,7 +161,7 @@ findings_add_states(struct findings *f, Health__RankState *const *states, size_t
 {
 	uint32_t *ranks = allocate(f, nr * sizeof(*ranks));
 
-	for (size_t a = 0; ranks != NULL && a < sizeof(advices) / sizeof(advices[0]); a++) {
+	for (size_t a = 0; ranks != NULL && a < countof(advices); a++) {
 		const struct advice *advice = &advices[a];
 		Health__Finding m = {.kind = (char *)advice->kind,
 				     .severity = advice->severity,

@@ -3,6 +3,8 @@
  * the functions of two tables: one for the system, and one for each pool that the caller may read.
  * Each function adds the findings of one kind. Nothing is stored.
  */
+#include <stdcountof.h>
+
 #include <daos_errno.h>
 
 #include "base/bisect.h"
@@ -296,10 +298,10 @@ svc_health(struct mgmt *mgmt, struct ms_req *req)
 		rc = health_begin(&h, msg->cred);
 	if (rc != 0)
 		return rc;
-	for (size_t k = 0; k < sizeof(system_kinds) / sizeof(system_kinds[0]); k++)
+	for (size_t k = 0; k < countof(system_kinds); k++)
 		system_kinds[k](&h);
 	for (uint32_t i = 0; i < h.pool_nr; i++)
-		for (size_t k = 0; k < sizeof(pool_kinds) / sizeof(pool_kinds[0]); k++)
+		for (size_t k = 0; k < countof(pool_kinds); k++)
 			pool_kinds[k](&h, h.pools[i]);
 	for (uint32_t i = 0; i < h.pool_nr; i++)
 		health_caller_quotas(&h, h.pools[i]);

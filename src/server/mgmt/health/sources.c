@@ -7,6 +7,7 @@
  */
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/health/health.h"
 
 enum {
@@ -57,7 +58,7 @@ reports_prune(struct mgmt *mgmt, const char *replaced_addr)
 	for (uint32_t i = 0; i < s->report_nr; i++) {
 		struct report *r = &s->reports[i];
 
-		if (now - r->came_ns < REPORT_LIFE_MS * 1000000ull &&
+		if (now - r->came_ns < REPORT_LIFE_MS * MS_NS &&
 		    (replaced_addr == NULL || strcmp(r->msg->control_addr, replaced_addr) != 0))
 			s->reports[kept++] = *r;
 		else

@@ -3,6 +3,7 @@
  * a service that is older than the ranks, and containers without redundancy whose data has gone
  * back before level 10.
  */
+#include "base/time_units.h"
 #include "server/mgmt/health/health.h"
 
 #define ACCEPT "dmg system accept-storage --ranks="
@@ -28,7 +29,7 @@ outdated(struct health *h, const uint32_t *rank)
 
 	/* An outdated rank always waits for one heartbeat of each other rank, so only a longer wait
 	 * needs an administrator. */
-	if (xs_now_ns(h->mgmt->xs) > s->checked_ns + LEASE_MS * 1000000ull &&
+	if (xs_now_ns(h->mgmt->xs) > s->checked_ns + LEASE_MS * MS_NS &&
 	    ms_storage_cost(h->mgmt, *rank) != 0) {
 		struct ms_cost cost =
 		    health_cost(h, &(struct target_set){.ranks = rank, .rank_nr = 1}, &f);

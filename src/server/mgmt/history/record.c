@@ -6,6 +6,7 @@
 
 #include "server/mgmt/history/record.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -115,7 +116,7 @@ record_hash(const struct change_record *r, uint64_t seed)
 	const char *const texts[] = {r->user, r->job,       r->operation,
 				     r->pool, r->container, r->details};
 
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+	for (size_t i = 0; i < countof(texts); i++)
 		seed = hash_bytes(texts[i], strlen(texts[i]), seed);
 	return seed;
 }
@@ -153,7 +154,7 @@ record_log(const struct change_record *r)
 	};
 	char line[LOG_LINE_LEN] = "";
 
-	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		field_add(line, fields[i][0], fields[i][1], LOG_NAME_LEN);
 	field_add(line, "details", r->details, LOG_LINE_LEN);
 	log_note("%s:%s", r->msg.status == 0 ? "change" : "refused change", line);

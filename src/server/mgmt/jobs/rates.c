@@ -8,6 +8,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/jobs/jobs.h"
 
 enum {
@@ -38,7 +39,7 @@ limit_step(struct rate_limit *limit, uint64_t now_ns)
 {
 	uint32_t engine_nr = 0;
 
-	if (now_ns - limit->step_ns < STEP_MS * 1000000ull)
+	if (now_ns - limit->step_ns < STEP_MS * MS_NS)
 		return;
 	for (size_t i = 0; i < RATE_RANK_BITS / 64; i++)
 		engine_nr += __builtin_popcountll(limit->ranks[i]);

@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "server/mgmt/leader/leader.h"
 
 static bool
@@ -65,7 +66,7 @@ successor(struct mgmt *mgmt)
 		if (rank == NULL || rank == self || servers[i].role != RNODE_VOTER ||
 		    ms_rank_leaves(mgmt, rank) || !ms_rank_alive(mgmt, rank) ||
 		    ms_rank_gone(mgmt, rank->rank) ||
-		    now - servers[i].ack_ns > RNODE_ELECTION_MS * 1000000ull)
+		    now - servers[i].ack_ns > RNODE_ELECTION_MS * MS_NS)
 			continue;
 		if (elsewhere != best_elsewhere ? !elsewhere : servers[i].ack_ns < best_ack_ns)
 			continue;

@@ -8,6 +8,7 @@
 
 #include "base/bisect.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 
 /* --- coroutines of ours ---------------------------------------------------------------------- */
 
@@ -120,7 +121,7 @@ ms_commit_number(struct mgmt *mgmt, const Ms__Cmd *cmd, uint64_t *ret_number)
 int co_fn
 ms_confirm(struct mgmt *mgmt, bool lazy)
 {
-	return rdb_barrier(mgmt->rdb, lazy, xs_now_fresh_ns(mgmt->xs) + MS_BARRIER_MS * 1000000ull);
+	return rdb_barrier(mgmt->rdb, lazy, xs_now_fresh_ns(mgmt->xs) + MS_BARRIER_MS * MS_NS);
 }
 
 /* --- looking things up --- */
@@ -157,7 +158,7 @@ ms_rank_alive(struct mgmt *mgmt, const struct st_rank *rank)
 	const struct beat *b = ms_beat(mgmt, rank->rank, false);
 
 	return rank->state == SYS_ST_JOINED && b != NULL && b->heard_ns != 0 &&
-	       xs_now_fresh_ns(mgmt->xs) - b->heard_ns < MS_SILENT_MS * 1000000ull;
+	       xs_now_fresh_ns(mgmt->xs) - b->heard_ns < MS_SILENT_MS * MS_NS;
 }
 
 int

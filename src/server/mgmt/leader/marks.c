@@ -36,6 +36,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/leader/leader.h"
@@ -169,7 +170,7 @@ record_if_due(struct mgmt *mgmt)
 	struct ms_marks *m = &mgmt->marks;
 
 	if (m->unrecorded && !m->recording &&
-	    (m->urgent || xs_now_ns(mgmt->xs) - m->recorded_ns >= RECORD_EVERY_MS * 1000000ull))
+	    (m->urgent || xs_now_ns(mgmt->xs) - m->recorded_ns >= RECORD_EVERY_MS * MS_NS))
 		m->recording = ms_spawn(mgmt, record_run, mgmt) == 0;
 }
 
@@ -199,7 +200,7 @@ is_late_heartbeat(struct mgmt *mgmt, const struct rank_storage *s,
 		  const Mgmt__StorageReport *report)
 {
 	return s->previous_ns != 0 && report->ceiling >= s->previous &&
-	       xs_now_ns(mgmt->xs) - s->previous_ns < 2 * HEARTBEAT_MS * 1000000ull;
+	       xs_now_ns(mgmt->xs) - s->previous_ns < 2 * HEARTBEAT_MS * MS_NS;
 }
 
 int co_fn
@@ -400,7 +401,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	uint32_t rank_nr = rank->rank;
 	struct beat *b = ms_beat(mgmt, rank_nr, false);
 	bool keeps = (rank->mark_flags & MARK_SPARING) != 0;
-	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
+	uint64_t ahead = CEILING_AHEAD_MS * MS_NS * HLC_UNITS_PER_NS;
 	uint64_t epoch = outdated_since(rank, msg->storage);
 	uint32_t cost;
 	Ms__Cmd cmd;
@@ -476,7 +477,7 @@ answer_outdated(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	note_death(mgmt, rank, req->msg);
 	/* The other copies may be on a rank or an idle device that has only just died. */
 	if (ms_storage_cost(mgmt, rank->rank) == 0 ||
-	    xs_now_ns(mgmt->xs) - s->tested_ns > TEST_EVERY_MS * 1000000ull) {
+	    xs_now_ns(mgmt->xs) - s->tested_ns > TEST_EVERY_MS * MS_NS) {
 		uint32_t rank_nr = rank->rank;
 		int rc = ms_survey(mgmt);
 

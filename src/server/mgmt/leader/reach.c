@@ -27,6 +27,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 enum {
 	REPORT_LIFE_MS = 3000,
@@ -41,7 +42,7 @@ enum {
 static bool
 within(struct mgmt *mgmt, uint64_t at_ns, uint32_t ms)
 {
-	return at_ns != 0 && xs_now_fresh_ns(mgmt->xs) - at_ns < ms * 1000000ull;
+	return at_ns != 0 && xs_now_fresh_ns(mgmt->xs) - at_ns < ms * MS_NS;
 }
 
 void

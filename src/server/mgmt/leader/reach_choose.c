@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/time_units.h"
 
 /* With more faulty ranks, only the final choice is checked against the pools, because each check
  * reads them all. */
@@ -72,8 +73,8 @@ edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool confirme
 static void
 edges_add(struct graph *g, const struct reach_rank *r, bool for_health)
 {
-	uint64_t now = xs_now_fresh_ns(g->mgmt->xs), confirm_ns = REACH_CONFIRM_MS * 1000000ull;
-	uint64_t fault_ns = REACH_FAULT_S * 1000000000ull;
+	uint64_t now = xs_now_fresh_ns(g->mgmt->xs), confirm_ns = REACH_CONFIRM_MS * MS_NS;
+	uint64_t fault_ns = REACH_FAULT_S * SECOND_NS;
 
 	for (const struct reach_fault *f = r->faults; f < r->faults + r->fault_nr; f++)
 		if (f->failing_s >= REACH_FAULT_S && (!for_health || now - f->known_ns >= fault_ns))

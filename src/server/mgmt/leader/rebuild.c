@@ -17,6 +17,7 @@
 #include "base/code_probe.h"
 #include "base/invariant.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "proto/object/catch_proto.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -45,7 +46,6 @@ enum {
 	RATE_MIN_MS = 2000,  /* the time left is estimated only after so much copying */
 	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
 };
-#define NS_PER_MS 1000000ull
 
 /* How much work was done at a moment. */
 struct sample {
@@ -279,7 +279,7 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));
 	if (retry)
-		d->provision_ns = xs_now_ns(d->mgmt->xs) + PROVISION_MS * NS_PER_MS;
+		d->provision_ns = xs_now_ns(d->mgmt->xs) + PROVISION_MS * MS_NS;
 	pending = valid && ms_provision_pending(d->mgmt, pool);
 	for (uint32_t i = 0; valid && i < nr; i++) {
 		if (pending || answers[i].rc == -DER_NONEXIST)
@@ -321,11 +321,11 @@ seconds_left(struct driver *d, uint64_t work, uint64_t done)
 		return 0;
 	if (d->newer.ns == 0 || done < d->newer.work)
 		d->older = d->newer = now;
-	if (now.ns - d->newer.ns >= RATE_MS * NS_PER_MS) {
+	if (now.ns - d->newer.ns >= RATE_MS * MS_NS) {
 		d->older = d->newer;
 		d->newer = now;
 	}
-	if (done >= work || done == d->older.work || now.ns - d->older.ns < RATE_MIN_MS * NS_PER_MS)
+	if (done >= work || done == d->older.work || now.ns - d->older.ns < RATE_MIN_MS * MS_NS)
 		return 0;
 	left = (double)(work - done) / (double)(done - d->older.work) *
 	       (double)(now.ns - d->older.ns) / 1e9;
@@ -424,7 +424,7 @@ may_need_formers(struct driver *d, const struct st_pool *pool, uint64_t took_ms)
 static void co_fn
 advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
-	uint64_t took_ms = (xs_now_fresh_ns(d->mgmt->xs) - d->since_ns) / NS_PER_MS;
+	uint64_t took_ms = (xs_now_fresh_ns(d->mgmt->xs) - d->since_ns) / MS_NS;
 	uint32_t phase = state_rebuild_phase(pool);
 
 	if (phase == MOVE_WAIT)
@@ -548,7 +548,7 @@ goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
 
 	if (!poll->fits && poll->fill > (1 + d->least_fill) / 2)
-		d->resume_ns = now_ns + GRACE_MS * NS_PER_MS;
+		d->resume_ns = now_ns + GRACE_MS * MS_NS;
 	if (poll->skipped_nr > 0 && state_rebuild_may_skip(pool)) {
 		msg.held = poll->skipped;
 		msg.n_held = poll->skipped_nr;
@@ -627,12 +627,12 @@ drive(void *arg)
 			continue;
 		pool = driver_pool(d);
 		ms = pool != NULL && pool->map_version == d->map_ver
-			 ? (xs_now_fresh_ns(mgmt->xs) - d->since_ns) / NS_PER_MS / 8
+			 ? (xs_now_fresh_ns(mgmt->xs) - d->since_ns) / MS_NS / 8
 			 : 0;
 		co_sleep_ns((ms < POLL_MIN_MS   ? POLL_MIN_MS
 			     : ms > POLL_MAX_MS ? POLL_MAX_MS
 						: ms) *
-			    NS_PER_MS);
+			    MS_NS);
 	}
 	list_del(&d->link);
 	free(d);
@@ -736,7 +736,7 @@ delay_s(const struct mgmt *mgmt)
 bool
 ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns)
 {
-	uint64_t delay_ns = delay_s(mgmt) * 1000 * NS_PER_MS;
+	uint64_t delay_ns = delay_s(mgmt) * 1000 * MS_NS;
 
 	/* After a restart of the whole system every rank gets the full time to come back. */
 	if (since_ns < mgmt->lead_since_ns)
@@ -790,7 +790,7 @@ grace_is_over(const struct st_pool *pool, uint64_t now_ms)
 static bool co_fn
 rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 {
-	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS, down_by_ms = 0;
+	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / MS_NS, down_by_ms = 0;
 	bool due = ms_rebuild_due(mgmt, 0);
 
 	if (mgmt->conf.rebuild_delay_s != 0 && ms_heals_itself(pool))
@@ -847,7 +847,7 @@ slow_rank(struct mgmt *mgmt, const struct st_pool *pool)
 		last = t->rank;
 		b = ms_beat(mgmt, last, false);
 		if (b != NULL &&
-		    b->stability.heard_ns >= b->stability.since_ns + GRACE_MS * NS_PER_MS &&
+		    b->stability.heard_ns >= b->stability.since_ns + GRACE_MS * MS_NS &&
 		    state_rank_may_serve_early(mgmt->st, pool, last))
 			return last;
 	}

@@ -12,6 +12,7 @@
  */
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/leader/leader.h"
 
 enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* by then a new leader has heard all running ranks */
@@ -35,7 +36,7 @@ is_heard_since(const struct beat *b, uint64_t since_ns)
 static bool
 may_yet_hear_of_others(struct mgmt *mgmt)
 {
-	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns > ALL_HEARD_MS * 1000000ull)
+	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns > ALL_HEARD_MS * MS_NS)
 		return false;
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];

@@ -16,6 +16,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/leader.h"
@@ -42,10 +43,10 @@ static int co_fn
 rank_await_expiry(struct mgmt *mgmt, uint32_t rank, uint64_t since_ns)
 {
 	while (!ms_rank_gone(mgmt, rank) &&
-	       xs_now_fresh_ns(mgmt->xs) < since_ns + MS_GONE_MS * 1000000ull) {
+	       xs_now_fresh_ns(mgmt->xs) < since_ns + MS_GONE_MS * MS_NS) {
 		if (mgmt->stopping)
 			return -DER_NOTLEADER;
-		co_sleep_ns(POLL_MS * 1000000ull);
+		co_sleep_ns(POLL_MS * MS_NS);
 	}
 	return 0;
 }

@@ -6,10 +6,10 @@
  */
 #include <sys/param.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/leader/leader.h"
 
 enum { NAMED_AFTER_S = 5 }; /* well before engines stop aggregating */
-#define NS_PER_S 1000000000ull
 
 /* Return the last time at which all up-to-date ranks of the pool had a lease, or 0 if one has had
  * none under this leader. The lease matters because only then does an engine store the epoch up to
@@ -36,7 +36,7 @@ all_served_ns(struct mgmt *mgmt, const struct st_pool *pool, uint64_t now_ns)
 static uint32_t
 seconds_since(uint64_t since_ns, uint64_t now_ns)
 {
-	return since_ns == 0 ? UINT32_MAX : (uint32_t)((now_ns - since_ns) / NS_PER_S);
+	return since_ns == 0 ? UINT32_MAX : (uint32_t)((now_ns - since_ns) / SECOND_NS);
 }
 
 static void
@@ -62,7 +62,7 @@ ms_silence_report(struct mgmt *mgmt, struct arena *a, Mgmt__HeartbeatRep *rep)
 	uint64_t now_ns = xs_now_fresh_ns(mgmt->xs);
 	struct silence *s = &mgmt->silence;
 
-	if (s->at_ns == 0 || now_ns - s->at_ns >= NS_PER_S)
+	if (s->at_ns == 0 || now_ns - s->at_ns >= SECOND_NS)
 		survey(mgmt, s, now_ns);
 	rep->silent_s = seconds_since(s->since_ns, now_ns);
 	if (s->pool_nr == 0)

@@ -34,6 +34,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "proto/rollback.h"
@@ -110,7 +111,7 @@ lease_over(struct mgmt *mgmt, uint32_t rank)
 
 	if (b != NULL && b->heard_ns > since)
 		since = b->heard_ns;
-	return xs_now_fresh_ns(mgmt->xs) > since + LEASE_OVER_MS * 1000000ull;
+	return xs_now_fresh_ns(mgmt->xs) > since + LEASE_OVER_MS * MS_NS;
 }
 
 /* A step on all ranks that may have a lease. The others are left out, also if the lease ends during
@@ -219,7 +220,7 @@ letting_in(struct mgmt *mgmt)
 
 	if (mgmt->snap_turned_away && !any_attempting(mgmt)) {
 		mgmt->snap_turned_away = false;
-		mgmt->snap_let_in_ns = now + LET_IN_MS * 1000000ull;
+		mgmt->snap_let_in_ns = now + LET_IN_MS * MS_NS;
 	}
 	return mgmt->snap_turned_away || now < mgmt->snap_let_in_ns;
 }
@@ -258,7 +259,7 @@ snap_op_take(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 		op->attempting = false;
 		if (rc != -DER_AGAIN || xs_now_fresh_ns(mgmt->xs) >= op->until_ns)
 			break;
-		co_sleep_ns(STEP_PAUSE_MS * 1000000ull);
+		co_sleep_ns(STEP_PAUSE_MS * MS_NS);
 	}
 	snap_op_release(mgmt, op);
 	if (rc == -DER_STALE)
@@ -302,7 +303,7 @@ int
 snap_op_init(struct mgmt *mgmt, struct snap_op *op, const struct st_cont *cont)
 {
 	*op = (struct snap_op){
-	    .until_ns = xs_now_fresh_ns(mgmt->xs) + (SNAP_TAKE_MS - STEP_CALL_MS) * 1000000ull,
+	    .until_ns = xs_now_fresh_ns(mgmt->xs) + (SNAP_TAKE_MS - STEP_CALL_MS) * MS_NS,
 	};
 	uuid_copy(op->pool, cont->pool->uuid);
 	uuid_copy(op->cont, cont->uuid);

@@ -20,6 +20,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_groups.h"
@@ -29,7 +30,6 @@ enum {
 	SHORT_RUN_MS = 60000,
 	PROBATION_MS = 5000, /* besides twice the longest run */
 };
-#define NS_PER_MS 1000000ull
 
 static void
 run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
@@ -39,11 +39,11 @@ run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 
 	if (s->heard_ns == 0 || stopped || (b->died_ns != 0 && b->left)) {
 		*s = (struct rank_stability){.since_ns = now_ns};
-	} else if (s->incarnation != incarnation || now_ns - s->heard_ns > MS_GONE_MS * NS_PER_MS) {
-		if (run_ns > MAX(SHORT_RUN_MS * NS_PER_MS, 2 * s->longest_ns))
+	} else if (s->incarnation != incarnation || now_ns - s->heard_ns > MS_GONE_MS * MS_NS) {
+		if (run_ns > MAX(SHORT_RUN_MS * MS_NS, 2 * s->longest_ns))
 			s->longest_ns = s->failure_nr = 0;
 		else if (s->failure_nr > 0) /* the first run may have begun with this leadership */
-			s->longest_ns = MIN(MAX(s->longest_ns, run_ns), SHORT_RUN_MS * NS_PER_MS);
+			s->longest_ns = MIN(MAX(s->longest_ns, run_ns), SHORT_RUN_MS * MS_NS);
 		s->failure_nr++;
 		s->since_ns = now_ns;
 	}
@@ -68,10 +68,10 @@ ms_stability(struct mgmt *mgmt, uint32_t rank)
 	const struct beat *b = ms_beat(mgmt, rank, false);
 	const struct rank_stability *s = b != NULL ? &b->stability : NULL;
 
-	if (s == NULL || xs_now_fresh_ns(mgmt->xs) - s->heard_ns > SHORT_RUN_MS * NS_PER_MS)
+	if (s == NULL || xs_now_fresh_ns(mgmt->xs) - s->heard_ns > SHORT_RUN_MS * MS_NS)
 		return RANK_STABLE;
 	if (s->failure_nr >= FLAP_NR &&
-	    s->heard_ns - s->since_ns < 2 * s->longest_ns + PROBATION_MS * NS_PER_MS)
+	    s->heard_ns - s->since_ns < 2 * s->longest_ns + PROBATION_MS * MS_NS)
 		return RANK_FLAPS;
 	return s->too_slow && few_are_slow(mgmt) ? RANK_TOO_SLOW : RANK_STABLE;
 }

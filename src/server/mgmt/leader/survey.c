@@ -7,6 +7,7 @@
 
 #include "base/compare.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/metrics/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/leader.h"
@@ -25,7 +26,7 @@ ms_heard_lately(struct mgmt *mgmt, uint32_t rank)
 	const struct beat *b = ms_beat(mgmt, rank, false);
 
 	return b != NULL && b->died_ns == 0 && b->seen_ns != 0 &&
-	       xs_now_fresh_ns(mgmt->xs) - b->seen_ns <= SLOW_MS * 1000000ull;
+	       xs_now_fresh_ns(mgmt->xs) - b->seen_ns <= SLOW_MS * MS_NS;
 }
 
 bool
@@ -61,7 +62,7 @@ survey_again(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *answe
 		if (is_pending(mgmt, &answers[i]))
 			again[again_nr++].rank = answers[i].rank;
 	if (again_nr > 0)
-		co_sleep_ns(SURVEY_PAUSE_MS * 1000000ull);
+		co_sleep_ns(SURVEY_PAUSE_MS * MS_NS);
 	(void)ms_fanout(mgmt, OPC_ENG_METRICS, &msg->base, &met__reply__descriptor, again, again_nr,
 			SURVEY_MS);
 	for (uint32_t i = 0, k = 0; k < again_nr; i++) {
@@ -110,7 +111,7 @@ static int co_fn
 survey_run(struct mgmt *mgmt, struct ms_survey *s)
 {
 	struct ms_answer *answers = mem_calloc(mgmt->st->rank_nr + 1, sizeof(*answers));
-	uint64_t until = xs_now_fresh_ns(mgmt->xs) + SURVEY_AGAIN_MS * 1000000ull;
+	uint64_t until = xs_now_fresh_ns(mgmt->xs) + SURVEY_AGAIN_MS * MS_NS;
 	uint64_t version = mgmt->st->sys_version;
 	Met__Request msg = MET__REQUEST__INIT;
 	uint32_t nr = mgmt->st->rank_nr;

@@ -1,6 +1,7 @@
 /* Forecasts against known factors and against trying every server, and their cost. */
 #include "runtime/test_support.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -109,7 +110,7 @@ test_equal_servers(void **state)
 	    {36, 3, 1, {12.0 / 11, 0, 0, 3.0 / 2}},
 	};
 
-	for (size_t i = 0; i < sizeof(sites) / sizeof(*sites); i++) {
+	for (size_t i = 0; i < countof(sites); i++) {
 		struct forecast f;
 
 		site_make(sites[i].nr, sites[i].rack_nr, 2, 0, sites[i].rd_fac);
@@ -162,7 +163,7 @@ test_unequal_servers(void **state)
 {
 	static const uint32_t sites[][3] = {{5, 1, 1}, {4, 1, 2}, {9, 3, 1}, {9, 3, 3}, {10, 3, 0}};
 
-	for (size_t i = 0; i < sizeof(sites) / sizeof(*sites); i++) {
+	for (size_t i = 0; i < countof(sites); i++) {
 		double worst = 0;
 
 		site_make(sites[i][0], sites[i][1], 2, sites[i][2], 1);

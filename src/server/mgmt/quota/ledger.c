@@ -16,6 +16,7 @@
 #include "base/bisect.h"
 #include "base/code_probe.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cluster/map/rule.h"
 #include "proto/leases.h"
 
@@ -552,7 +553,7 @@ cap_begin(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, u
 	l->any_capped = p->capped = true;
 	p->uncap_round = 0;
 	if (moved) {
-		p->unsure_until_ns = now_ns + UNSURE_MS * 1000000ull;
+		p->unsure_until_ns = now_ns + UNSURE_MS * MS_NS;
 		p->sure_round = 0;
 	}
 }

@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 
 enum {
@@ -41,7 +42,7 @@ round_check(struct mgmt *mgmt, struct ledger *l)
 		return;
 	while (l->waits_at < st->rank_nr && !is_awaited(mgmt, l, st->ranks[l->waits_at]))
 		l->waits_at++;
-	if (l->waits_at < st->rank_nr && now_ns - l->began_ns < ROUND_MAX_MS * 1000000ull)
+	if (l->waits_at < st->rank_nr && now_ns - l->began_ns < ROUND_MAX_MS * MS_NS)
 		return;
 	/* Writers would wait for ever for the room that a rank without a lease has reserved. If it
 	 * has missed the previous round too, the other ranks have measured what it wrote. */
@@ -67,7 +68,7 @@ round_begin(struct mgmt *mgmt, struct ledger *l)
 bool
 round_is_recent(struct mgmt *mgmt, const struct ledger *l)
 {
-	return l->was_hurried && xs_now_fresh_ns(mgmt->xs) - l->ended_ns < RECENT_MS * 1000000ull;
+	return l->was_hurried && xs_now_fresh_ns(mgmt->xs) - l->ended_ns < RECENT_MS * MS_NS;
 }
 
 struct asking {

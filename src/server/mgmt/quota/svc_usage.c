@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 
@@ -298,7 +299,7 @@ rows_list(struct mgmt *mgmt, const struct ms_req *req, struct listing *s)
 static int co_fn
 figures_await(struct mgmt *mgmt, bool fresh, struct ledger **ret_ledger)
 {
-	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + FRESH_WAIT_MS * 1000000ull, round = 0;
+	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + FRESH_WAIT_MS * MS_NS, round = 0;
 
 	for (uint64_t pause_us = FRESH_POLL_US;; pause_us += pause_us / 2) {
 		struct ledger *l;
@@ -350,7 +351,7 @@ static bool
 awaits_restart(struct mgmt *mgmt, const struct listing *s)
 {
 	return s->missing_nr > 0 && s->msg->fresh && s->msg->cont_handle.len != 0 &&
-	       xs_now_fresh_ns(mgmt->xs) - s->ledger->created_ns < RESTART_MS * 1000000ull;
+	       xs_now_fresh_ns(mgmt->xs) - s->ledger->created_ns < RESTART_MS * MS_NS;
 }
 
 /* Ask the engines what only snapshots hold, and what waits for parity. NULL: they cannot tell. */
@@ -405,7 +406,7 @@ svc_usage_query(struct mgmt *mgmt, struct ms_req *req)
 
 	if (s.msg->overhead)
 		s.overhead = overhead_ask(mgmt, req);
-	for (;; co_sleep_ns(RESTART_POLL_MS * 1000000ull)) {
+	for (;; co_sleep_ns(RESTART_POLL_MS * MS_NS)) {
 		s.nr = s.missing_nr = 0;
 		rc = figures_await(mgmt, s.msg->fresh, &s.ledger);
 		if (rc == 0)

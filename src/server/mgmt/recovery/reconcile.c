@@ -22,6 +22,7 @@
 #include "base/hlc.h"
 #include "base/mem.h"
 #include "base/ids/oid_range.h"
+#include "base/time_units.h"
 #include "cluster/map/map.h"
 #include "proto/undelete.h"
 #include "server/mgmt/state/prop.h"
@@ -358,7 +359,7 @@ void
 reconcile_down(struct state *st, const struct st_rank *rank, uint64_t now_ns)
 {
 	/* The epoch is an estimate, which the rank lowers if it returns with its storage. */
-	state_rank_down(st, rank, hlc_from_ns(now_ns - MS_LACKS_MS * 1000000ull), true);
+	state_rank_down(st, rank, hlc_from_ns(now_ns - MS_LACKS_MS * MS_NS), true);
 }
 
 bool

@@ -5,6 +5,8 @@
  */
 #define LOG_FACILITY "mgmt"
 
+#include <stdcountof.h>
+
 #include <daos_errno.h>
 
 #include "base/log.h"
@@ -62,7 +64,7 @@ handle_check(struct mgmt *mgmt, const struct ms_req *req)
 {
 	static const char *const names[] = {"cont_handle", "pool_handle", "handle"};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		const ProtobufCBinaryData *handle = ms_req_field(req, names[i]);
 
 		if (handle != NULL && handle->len == sizeof(uuid_t) &&

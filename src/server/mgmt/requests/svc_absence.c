@@ -6,6 +6,7 @@
  */
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 
@@ -24,8 +25,7 @@ another_is_going(struct mgmt *mgmt, const struct st_pool *pool)
 		const struct beat *b = ms_beat(mgmt, pool->ranks[i], false);
 
 		if (b != NULL && b->heard_ns != 0 &&
-		    (b->died_ns != 0 || !b->responds ||
-		     now_ns - b->heard_ns > DOUBT_MS * 1000000ull) &&
+		    (b->died_ns != 0 || !b->responds || now_ns - b->heard_ns > DOUBT_MS * MS_NS) &&
 		    state_rank_may_go(mgmt->st, b->rank))
 			return true;
 	}

@@ -8,6 +8,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "runtime/system_clock.h"
 #include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
@@ -40,7 +41,7 @@ struct slow_rank {
 static bool
 is_recent(const struct mgmt *mgmt, uint64_t ns)
 {
-	return ns != 0 && xs_now_ns(mgmt->xs) - ns < PERMISSION_MS * 1000000ull;
+	return ns != 0 && xs_now_ns(mgmt->xs) - ns < PERMISSION_MS * MS_NS;
 }
 
 static bool

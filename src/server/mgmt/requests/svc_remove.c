@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/requests/refusal.h"
@@ -163,7 +164,7 @@ remove_members(struct removal *r)
 		if (ms >= REPLICAS_WAIT_MS)
 			return refuse_replica(r, with_replica(r)->rank);
 		ms_kick(mgmt);
-		co_sleep_ns(POLL_MS * 1000000ull);
+		co_sleep_ns(POLL_MS * MS_NS);
 	}
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_REMOVE);
 	cmd.ranks = r->ranks;

@@ -16,6 +16,7 @@
 
 #include "base/bounds.h"
 #include "base/bytes.h"
+#include "base/time_units.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
@@ -465,12 +466,12 @@ set_going(struct mgmt *mgmt, const Ms__Cmd *cmd, bool going)
 static int co_fn
 find_gone(struct change *c, Ms__Cmd *cmd)
 {
-	const uint64_t since_ns = xs_now_fresh_ns(c->mgmt->xs) + QUIET_PAUSE_MS * 1000000ull;
+	const uint64_t since_ns = xs_now_fresh_ns(c->mgmt->xs) + QUIET_PAUSE_MS * MS_NS;
 
 	for (uint32_t ms = 0;
 	     ms < MS_SILENT_MS && any_in_doubt(c, c->set.ranks, c->set.rank_nr, since_ns);
 	     ms += QUIET_PAUSE_MS)
-		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
+		co_sleep_ns(QUIET_PAUSE_MS * MS_NS);
 	cmd->ranks = arena_alloc(&c->req->arena, c->set.rank_nr * sizeof(*cmd->ranks));
 	if (cmd->ranks == NULL)
 		return -DER_NOMEM;
@@ -599,7 +600,7 @@ any_going(struct change *c, const struct st_pool *pool)
 		    state_rank_may_go(c->mgmt->st, pool->ranks[i]))
 			return true;
 	return any_in_doubt(c, pool->ranks, pool->rank_nr,
-			    sub_or_zero(xs_now_fresh_ns(c->mgmt->xs), QUIET_MS * 1000000ull));
+			    sub_or_zero(xs_now_fresh_ns(c->mgmt->xs), QUIET_MS * MS_NS));
 }
 
 /* Stop waiting for the ranks that are down, so that an extension or reintegration can go on without
@@ -614,7 +615,7 @@ extend_without_absent(struct change *c)
 		return 0;
 	for (uint32_t ms = 0; pool != NULL && ms < MS_SILENT_MS && any_going(c, pool);
 	     ms += QUIET_PAUSE_MS) {
-		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
+		co_sleep_ns(QUIET_PAUSE_MS * MS_NS);
 		pool = change_pool(c);
 	}
 	rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;

@@ -17,6 +17,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "server/mgmt/requests/requests.h"
@@ -280,7 +281,7 @@ svc_upgrade(struct mgmt *mgmt, struct ms_req *req)
 	if (rep == NULL)
 		return -DER_NOMEM;
 	/* A new leader needs a moment to hear from every rank. */
-	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns < LEASE_MS * 1000000ull &&
+	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns < LEASE_MS * MS_NS &&
 	    mgmt->st->features != features_supported())
 		return -DER_AGAIN;
 	if (msg->pool[0] == '\0')

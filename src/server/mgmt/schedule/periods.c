@@ -9,9 +9,9 @@
 #include <time.h>
 
 #include "base/hlc.h"
+#include "base/time_units.h"
 
 enum {
-	DAY_S = 86400,
 	MONDAY_S = 4 * DAY_S, /* the first one of 1970 */
 };
 

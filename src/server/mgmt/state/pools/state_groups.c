@@ -12,6 +12,8 @@
 
 #include "server/mgmt/state/pools/state_groups.h"
 
+#include <stdcountof.h>
+
 #include <sys/param.h>
 
 #include "base/hash.h"
@@ -193,7 +195,7 @@ record_hash(const struct walk *w, const struct st_target *t, uint32_t partial_se
 	if (t->gap == 0 && (t->role == TGT_ROLE_IN ? t->state == TGT_ST_UPIN && flags == 0
 						   : t->out_seq < partial_seq))
 		return 0;
-	for (size_t i = 0; i < sizeof(facts) / sizeof(*facts); i++)
+	for (size_t i = 0; i < countof(facts); i++)
 		hash = hash_combine(hash, facts[i]);
 	return hash;
 }

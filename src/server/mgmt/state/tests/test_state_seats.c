@@ -1,6 +1,8 @@
 /* The state machine: ranks take over seats, and no shard changes its target without a rebuild. */
 #include "server/mgmt/state/tests/test_state.h"
 
+#include <stdcountof.h>
+
 #include <sys/param.h>
 
 #include "cluster/map/racks.h"
@@ -13,7 +15,7 @@ enum { RACK_NR = 3, SAMPLE_NR = 240, MEMBER_MAX = 4 };
 
 static const daos_oclass_id_t classes[] = {OC_S1,       OC_SX,     OC_RP_2G1,
 					   OC_EC_2P1G1, OC_RP_2GX, OC_EC_2P1GX};
-enum { CLASS_NR = sizeof(classes) / sizeof(*classes) };
+enum { CLASS_NR = countof(classes) };
 
 struct layout {
 	struct {

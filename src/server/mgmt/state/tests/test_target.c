@@ -1,4 +1,6 @@
 /* Tests of a target's recovery state: its stored form, its transitions and its invariants. */
+#include <stdcountof.h>
+
 #include "server/mgmt/state/tests/test_state.h"
 
 enum { FLAG_NR = 10, MAP_VERSION = 9 };
@@ -74,7 +76,7 @@ test_a_move_skips_no_phase(void **state)
 	struct st_move move = {0};
 
 	st_move_begin(&move, 1, 0);
-	for (size_t i = 0; i < sizeof(phases) / sizeof(*phases); i++) {
+	for (size_t i = 0; i < countof(phases); i++) {
 		struct st_move wrong = move;
 
 		st_move_enter(&wrong, move.phase == MOVE_COPY ? MOVE_PURGE : MOVE_SWITCH, 1);
@@ -98,7 +100,7 @@ test_illegal_events_fail_the_check(void **state)
 
 	st_target_on(&healthy, EV_STORAGE_USED); /* legal, although it changes nothing */
 	assert_null(st_target_check(&healthy, MAP_VERSION));
-	for (size_t i = 0; i < sizeof(illegal) / sizeof(*illegal); i++) {
+	for (size_t i = 0; i < countof(illegal); i++) {
 		struct st_target t = healthy;
 
 		st_target_on(&t, illegal[i]);
@@ -133,7 +135,7 @@ test_invariants(void **state)
 	};
 	struct twin *t = *state;
 
-	for (size_t i = 0; i < sizeof(broken) / sizeof(*broken); i++)
+	for (size_t i = 0; i < countof(broken); i++)
 		assert_non_null(st_target_check(&broken[i], MAP_VERSION));
 	furnished(t);
 	assert_true(state_check(t->a, 0));
