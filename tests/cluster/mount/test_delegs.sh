@@ -30,11 +30,11 @@ for n in itertools.count(1):
 
 delegs_beside_open_files() {
 	local fd
-	gcc -shared -fPIC -o lock_count.so "$helpers/programs/lock_count.c" -ldl
+	gcc -shared -fPIC -o lock_count.so "$helpers/mount/programs/lock_count.c" -ldl
 	truncate -s 8 lock_count
 	mkdir "$mnt/beside"
 	LOCK_COUNT=$PWD/lock_count LD_PRELOAD=$PWD/lock_count.so mount_as counted tank home --thread-count=4
-	python3 "$helpers/programs/open_files.py" counted/beside "$mnt/beside" lock_count
+	python3 "$helpers/mount/programs/open_files.py" counted/beside "$mnt/beside" lock_count
 	# A request wakes one thread, because each waits for the device with EPOLLEXCLUSIVE.
 	fd=$(find "/proc/$pid/fd" -lname '*/fuse' -printf '%f\n' | head -n 1)
 	cat "/proc/$pid/fdinfo/"* | awk -v fd="$fd" '$1 == "tfd:" && $2 == fd { print $4 }' | sort -u | xargs | grep -x '1000001[19]'
@@ -45,7 +45,7 @@ delegs_new_names() {
 	need_kernel 6.5
 	mkdir "$mnt/made"
 	mount_as maker tank home
-	python3 "$helpers/programs/new_names.py" maker/made "$mnt/made" "$pid"
+	python3 "$helpers/mount/programs/new_names.py" maker/made "$mnt/made" "$pid"
 	unmount "$work/maker"
 }
 
@@ -111,14 +111,14 @@ delegs_two_mounts() {
 	daos container create --type=POSIX --properties=rd_fac:1 tank both
 	mount_as m1 tank both --write-behind=all --multi-user
 	mount_as m2 tank both --write-behind=all --multi-user
-	python3 "$helpers/programs/consistency.py" "$work/m1" "$work/m2"
+	python3 "$helpers/mount/programs/consistency.py" "$work/m1" "$work/m2"
 	for i in $(seq 20); do # the maker of a new directory sees what another node has delayed in it
 		mkdir "m1/new$i"
 		ls m2 "m2/new$i" >/dev/null
 		: >"m2/new$i/file"
 		[ "$(ls "m1/new$i")" = file ]
 	done
-	python3 "$helpers/programs/posix.py" "$work/m1/posix"
+	python3 "$helpers/mount/programs/posix.py" "$work/m1/posix"
 	unmount "$work/m1"
 	unmount "$work/m2"
 	daos container destroy tank both
@@ -136,7 +136,7 @@ delegs_slow_rival() { # a create that loses to a slow mount gets the error of th
 	done &
 	pauses=$!
 	for i in 1 2 3 4; do
-		mkdir "m1/rival$i" && python3 "$helpers/programs/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" \
+		mkdir "m1/rival$i" && python3 "$helpers/mount/programs/consistency.py" "$work/m1/rival$i" "$work/m2/rival$i" \
 			create_respects_the_{winner,acl} || rc=1
 	done
 	touch enough
@@ -664,6 +664,6 @@ assert os.lstat("dater/file").st_mtime == 3542'
 delegs_size_at_close() {
 	daos container create --type=POSIX --properties=rd_fac:0 --file-oclass=SX tank closing
 	mount_as closing tank closing --write-behind=all
-	engines | xargs python3 "$helpers/programs/watched_close.py" "$work/closing"
+	engines | xargs python3 "$helpers/mount/programs/watched_close.py" "$work/closing"
 	unmount "$work/closing"
 }

@@ -4,7 +4,7 @@
 
 full_tests export_handles export_offsets export_cost export_nfs export_smb
 
-handles() { python3 "$root/tests/cluster/programs/handles.py" "$@"; }
+handles() { python3 "$root/tests/cluster/mount/programs/handles.py" "$@"; }
 mount_at() { # mount_at NAME CONTAINER [OPTION...]
 	mkdir -p "$work/$1"
 	dfuse -m "$work/$1" --pool tank --cont "${@:2}"
@@ -120,7 +120,7 @@ export_nfs() { # verifying clients go on across a restart of Ganesha, and of its
 	ganesha_start
 	for v in 3 4; do
 		: >"rounds$v"
-		"${inside[@]}" python3 "$root/tests/cluster/programs/nfs_client.py" "$v" "${exports[v]}" >"rounds$v" &
+		"${inside[@]}" python3 "$root/tests/cluster/mount/programs/nfs_client.py" "$v" "${exports[v]}" >"rounds$v" &
 		clients[v]=$!
 	done
 	clients_advance

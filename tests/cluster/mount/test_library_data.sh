@@ -21,7 +21,7 @@ with_second_mount() { # with_second_mount CASE [NAME=VALUE...]: run that case of
 }
 
 long_appends_keep_their_order() {
-	gcc -O1 -o async_append "$helpers/programs/async_append.c"
+	gcc -O1 -o async_append "$helpers/mount/programs/async_append.c"
 	head -c 48M /dev/urandom >source
 	./async_append source "$mnt/appended"
 	cmp source "$mnt/appended"
@@ -29,7 +29,7 @@ long_appends_keep_their_order() {
 }
 
 library_unpolled() {
-	gcc -O1 -o unpolled "$helpers/programs/unpolled.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos
+	gcc -O1 -o unpolled "$helpers/mount/programs/unpolled.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos
 	./unpolled tank home "$mnt"
 }
 
@@ -141,7 +141,7 @@ library_killed_in_outage() {
 }
 
 early_fini() {
-	gcc -D_GNU_SOURCE -O1 -o early_fini "$helpers/programs/early_fini.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
+	gcc -D_GNU_SOURCE -O1 -o early_fini "$helpers/mount/programs/early_fini.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
 	# shellcheck disable=SC2046
 	./early_fini tank $(engines)
 }

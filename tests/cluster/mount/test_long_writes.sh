@@ -7,7 +7,7 @@ full_tests long_write_ends_exactly long_write_fills_pool long_write_beside_trunc
 
 second=$work/second
 second_mount() { mountpoint -q "$second" || start-dfuse.sh -m "$second" --pool tank --cont home; }
-long_write() { python3 "$helpers/programs/long_writes.py" "$1" "$mnt/$1" "$second/$1"; }
+long_write() { python3 "$helpers/mount/programs/long_writes.py" "$1" "$mnt/$1" "$second/$1"; }
 
 # A busy machine can hide a call from dfuse for a moment.
 few_updates() {
@@ -35,7 +35,7 @@ fills_exactly() {
 	dmg pool create --scm-size=32MiB --nvme-size=32MiB small
 	daos container create --type=POSIX small full
 	start-dfuse.sh -m "$work/full" --pool small --cont full
-	beyond=$(python3 "$helpers/programs/long_writes.py" full_pool full/file full/file) || exit
+	beyond=$(python3 "$helpers/mount/programs/long_writes.py" full_pool full/file full/file) || exit
 	unmount "$work/full"
 	dmg pool destroy --recursive small
 	[ "$beyond" = 0 ]

@@ -13,7 +13,7 @@ copy_compare() {
 	diff -r --no-dereference "$tree" "$mnt/tree"
 }
 
-posix_calls() { python3 "$root/tests/cluster/programs/posix.py" "$mnt/posix"; }
+posix_calls() { python3 "$root/tests/cluster/mount/programs/posix.py" "$mnt/posix"; }
 
 in_background() { # whoever reads what dfuse prints need not wait until it ends, and reads why it fails
 	mkdir -p "$work/back"
@@ -75,7 +75,7 @@ two_mounts() { # the same container mounted twice without caching: coherent
 	dfuse -m "$work/m1" --pool tank --cont home --disable-caching
 	dfuse -m "$work/m2" --pool tank --cont home --disable-caching
 	mkdir "$work/m1/shared"
-	python3 "$root/tests/cluster/programs/mounts.py" "$work/m1/shared" "$work/m2/shared"
+	python3 "$root/tests/cluster/mount/programs/mounts.py" "$work/m1/shared" "$work/m2/shared"
 	for _ in 1 2; do # a link is replaced by one that says the same
 		ln -sfn target "$work/m1/shared/link"
 		touch -h "$work/m2/shared/link"
@@ -89,9 +89,9 @@ close_to_open() { # two mounts with the default caching
 	dfuse -m "$work/m1" --pool tank --cont home --multi-user
 	dfuse -m "$work/m2" --pool tank --cont home --multi-user
 	mkdir "$work/m1/consistency"
-	python3 "$helpers/programs/consistency.py" "$work/m1/consistency" "$work/m2/consistency"
+	python3 "$helpers/mount/programs/consistency.py" "$work/m1/consistency" "$work/m2/consistency"
 	mkdir "$work/m1/intercepted"
-	LD_PRELOAD=$prefix/lib64/libpil4dfs.so python3 "$helpers/programs/consistency.py" "$work/m1/intercepted" "$work/m2/intercepted"
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so python3 "$helpers/mount/programs/consistency.py" "$work/m1/intercepted" "$work/m2/intercepted"
 	unmount "$work/m1"
 	unmount "$work/m2"
 }
@@ -108,7 +108,7 @@ write_behind() { # the same with write-behind, by the container's attribute, on 
 	cp -p "$work/dated" "$work/m1"
 	cmp "$work/m2/written" "$work/m2/dated"
 	before=$(stat -c %y "$work/m2/written" "$work/dated")
-	python3 "$helpers/programs/consistency.py" "$work/m1" "$work/m2"
+	python3 "$helpers/mount/programs/consistency.py" "$work/m1" "$work/m2"
 	[ "$(stat --cached=never -c %y "$work/m2/written" "$work/m2/dated")" = "$before" ]
 	unmount "$work/m1"
 	unmount "$work/m2"
@@ -121,7 +121,7 @@ busy_mapping() { # a mapping does not undo the writes that bypass the page cache
 	for mode in off all; do
 		dfuse -m "$work/m1" --pool tank --cont home --write-behind="$mode"
 		mkdir "$mnt/busy-$mode"
-		python3 "$helpers/programs/consistency.py" "$work/m1/busy-$mode" "$mnt/busy-$mode" writes_stand_beside_a_busy_mapping
+		python3 "$helpers/mount/programs/consistency.py" "$work/m1/busy-$mode" "$mnt/busy-$mode" writes_stand_beside_a_busy_mapping
 		unmount "$work/m1"
 	done
 }
@@ -197,7 +197,7 @@ renamed_elsewhere() { # a directory that another mount renamed is where a listin
 	dfuse -m "$work/m1" --pool tank --cont home
 	dfuse -m "$work/m2" --pool tank --cont home
 	mkdir "$work/m1/listed"
-	python3 "$root/tests/cluster/programs/listed.py" "$work/m1/listed" "$work/m2/listed"
+	python3 "$root/tests/cluster/mount/programs/listed.py" "$work/m1/listed" "$work/m2/listed"
 	unmount "$work/m1"
 	unmount "$work/m2"
 }
@@ -211,7 +211,7 @@ one_name() { # dfuse is killed in the middle of renames: the file has one name, 
 			dfuse -m "$m" --pool tank --cont "$mode" --no-keeper
 			[ "$ms" != 0 ] || echo content >"$m/start"
 			[ "$(find "$m" -type f | wc -l)" = 1 ]
-			python3 "$root/tests/cluster/programs/renames.py" "$m" "$(pgrep -f -- "^dfuse -m $m ")" "$ms"
+			python3 "$root/tests/cluster/mount/programs/renames.py" "$m" "$(pgrep -f -- "^dfuse -m $m ")" "$ms"
 			fusermount3 -uz "$m"
 		done
 		dfuse -m "$m" --pool tank --cont "$mode"

@@ -57,7 +57,7 @@ nodes_come_and_go() { # nothing that was acknowledged is lost, and the same moun
 			programs[$node]+=" $(pid_of $node dfuse)"
 		done
 		for kind in "${kinds[@]}"; do
-			launch $node env -C "$work" python3 "$helpers/programs/absent.py" "$kind" "/srv/$([ "$kind" = drafts ] && echo drafts || echo locks)" $node
+			launch $node env -C "$work" python3 "$helpers/mount/programs/absent.py" "$kind" "/srv/$([ "$kind" = drafts ] && echo drafts || echo locks)" $node
 			programs[$node]+=" $!" workers+=($!)
 		done
 	done
@@ -74,7 +74,7 @@ nodes_come_and_go() { # nothing that was acknowledged is lost, and the same moun
 	done
 	touch "$work/enough"
 	for pid in "${workers[@]}"; do wait "$pid"; done
-	for node in c1 c2; do on $node python3 "$helpers/programs/absent.py" check /srv/locks /srv/drafts; done
+	for node in c1 c2; do on $node python3 "$helpers/mount/programs/absent.py" check /srv/locks /srv/drafts; done
 	grep -h "session of this node has ended" "$work"/sys/log/c?.dfuse.log
 }
 

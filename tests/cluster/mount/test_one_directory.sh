@@ -73,7 +73,7 @@ moved_directory_moves_on() { # this kernel still knows it by its first name
 }
 
 time_changes_with_names() { # and only a program that looks at the time pays for it
-	local times=(python3 "$helpers/programs/dir_times.py")
+	local times=(python3 "$helpers/mount/programs/dir_times.py")
 	start-dfuse.sh -m "$work/second" --pool tank --cont home
 	mkdir "$mnt/turns"
 	"${times[@]}" compare "$mnt/turns" second/turns
@@ -86,6 +86,6 @@ lookups_run_in_parallel() { # the kernel keeps the directory's attributes, and t
 	daos filesystem copy --src=names --dst=daos://tank/timed
 	daos container set-attr tank timed dfuse-attr-time:1h
 	start-dfuse.sh -m "$work/timed" --pool tank --cont timed
-	ENGINES=$(engines) python3 "$helpers/programs/stopped_engines.py" lookups timed/names
+	ENGINES=$(engines) python3 "$helpers/mount/programs/stopped_engines.py" lookups timed/names
 }
-killed_writer_keeps_its_lock() { ENGINES=$(engines) python3 "$helpers/programs/stopped_engines.py" killed_writer "$mnt"; }
+killed_writer_keeps_its_lock() { ENGINES=$(engines) python3 "$helpers/mount/programs/stopped_engines.py" killed_writer "$mnt"; }

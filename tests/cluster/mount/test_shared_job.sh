@@ -45,7 +45,7 @@ run_intercepted() { # run_intercepted RANKS-PER-NODE PROGRAM ARGUMENT...
 shared_job_on_four_nodes() {
 	local api
 	start_job job
-	h5pcc.mpich -shlib -O2 -Wall -Werror -o ranks_verify "$helpers/programs/ranks_verify.c"
+	h5pcc.mpich -shlib -O2 -Wall -Werror -o ranks_verify "$helpers/mount/programs/ranks_verify.c"
 	for api in mpi hdf5; do
 		run_ranks 1 "" ranks_verify $api plain.$api
 		run_intercepted 1 ranks_verify $api intercepted.$api
@@ -57,7 +57,7 @@ shared_job_with_records() { # three ranks on each node; a mount without a cache 
 	local run api bytes row_nr file
 	start_job records
 	as_user start-dfuse.sh -m "$home1/uncached" --pool tank --cont records --disable-caching
-	mpicc.mpich -O2 -Wall -Werror -o ranks_records "$helpers/programs/ranks_records.c"
+	mpicc.mpich -O2 -Wall -Werror -o ranks_records "$helpers/mount/programs/ranks_records.c"
 	for run in "posix 100 100" "posix 47008 10" "mpi 100 100" "mpi 47008 10" "collective 100 32" "collective 47008 5"; do
 		read -r api bytes row_nr <<<"$run"
 		echo "after $SECONDS s: $run"
@@ -75,16 +75,16 @@ shared_job_is_watched() { # a login node reads the files that the job rewrites a
 	local library dir watcher
 	start_job watched
 	as_user start-dfuse.sh -m "$home1/login" --pool tank --cont watched
-	mpicc.mpich -O2 -Wall -Werror -o ranks_records "$helpers/programs/ranks_records.c"
+	mpicc.mpich -O2 -Wall -Werror -o ranks_records "$helpers/mount/programs/ranks_records.c"
 	# shellcheck disable=SC2016
 	printf '#!/bin/sh\n/usr/bin/python3 %s job "$1" && exec %s mpi "$1/result" 47008 5\n' \
-		"$helpers/programs/watched.py" "$work/ranks_records" >watched_job
+		"$helpers/mount/programs/watched.py" "$work/ranks_records" >watched_job
 	chmod 755 watched_job
 	for library in "" "$prefix/lib64/libpil4dfs.so"; do
 		dir=$home1/login/run${library:+.intercepted}
 		as_user mkdir "$dir"
 		as_user touch "$dir"/{status,table,log}
-		as_user /usr/bin/python3 "$helpers/programs/watched.py" watch "$dir" &
+		as_user /usr/bin/python3 "$helpers/mount/programs/watched.py" watch "$dir" &
 		watcher=$!
 		eventually as_user test -e "$dir/watching"
 		run_ranks 1 "$library" watched_job "${dir##*/}"

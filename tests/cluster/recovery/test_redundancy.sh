@@ -8,7 +8,7 @@ long_tests wide_classes
 
 whole_stripes=(-t $((2 << 20)) -s $((8 << 20))) # for shared_file: the widest stripe is a chunk
 jobs_init() { # the programs of the next functions, a pool, and nothing written yet
-	gcc -O2 -Wall -Wextra -Werror -o "$work/shared_file" "$root/tests/cluster/programs/shared_file.c" -I"$root/out/include" \
+	gcc -O2 -Wall -Wextra -Werror -o "$work/shared_file" "$root/tests/cluster/recovery/shared_file.c" -I"$root/out/include" \
 		-L"$root/out/lib64" -Wl,-rpath,"$root/out/lib64" -ldaos -ldfs
 	"$root/tests/clients/fio.sh" --build-only | tail -n 1 >"$work/fio.path"
 	dmg pool create --size="$1" --properties=self_heal:exclude jobs

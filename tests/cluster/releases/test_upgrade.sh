@@ -203,7 +203,7 @@ kill_long_writers() { # kill_long_writers PREFIX-OF-C1 SERVER:PREFIX...: the ser
 		[ $node = c2 ] || library=$1/lib64
 		for cont in rp ec; do
 			on $node env LD_PRELOAD="$library/libpil4dfs.so" LD_LIBRARY_PATH="$library" \
-				python3 "$helpers/programs/long_writers.py" "/srv/$cont/$node" "$work/long.stop" &
+				python3 "$helpers/releases/long_writers.py" "/srv/$cont/$node" "$work/long.stop" &
 			pids+=($!)
 		done
 	done
@@ -241,7 +241,7 @@ long_writes_with_10_0_0() { # servers of both releases serve clients of both, an
 }
 
 write_across_replacement() { # write_across_replacement FROM TO: the library is suspended for longer than its lease, mostly in a write
-	on c1 env LD_PRELOAD="$1/lib64/libpil4dfs.so" python3 "$helpers/programs/suspended_writer.py" /srv/rp/suspended \
+	on c1 env LD_PRELOAD="$1/lib64/libpil4dfs.so" python3 "$helpers/releases/suspended_writer.py" /srv/rp/suspended \
 		"env -u LD_PRELOAD $2/bin/dfuse --replace /srv/rp && sleep 6"
 }
 

@@ -10,7 +10,7 @@ certs=$work/sys/etc/certs
 
 setup() {
 	start_system
-	gcc -O2 -Wall -Wextra -Werror -o "$work/rights" "$root/tests/cluster/programs/rights.c" -I"$prefix/include" \
+	gcc -O2 -Wall -Wextra -Werror -o "$work/rights" "$root/tests/cluster/security/rights.c" -I"$prefix/include" \
 		-L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos -ldaos_common -lgurt
 	[ ! -d "$home1" ] || echo "team:x:59999:$user1,$user2" >>/etc/group
 }
@@ -20,7 +20,7 @@ fails() { # fails TEXT COMMAND...: with one line on stderr that has this text
 	err=$(not "${@:2}" 2>&1 >/dev/null) || { echo "no clean failure: ${*:2}: $err"; return 1; }
 	{ [ "$(grep -c . <<<"$err")" -eq 1 ] && grep -qF -- "$1" <<<"$err"; } || { echo "${*:2}: $err"; return 1; }
 }
-methods() { python3 "$helpers/programs/methods.py" "$port" "$certs/daosCA.crt" "$@"; }
+methods() { python3 "$helpers/security/methods.py" "$port" "$certs/daosCA.crt" "$@"; }
 mount_as() { # mount_as USER CONT: at ~/CONT
 	run_as "$1" mkdir -p "$work/$1/$2"
 	run_as "$1" dfuse -m "$work/$1/$2" --pool tank --cont "$2"
@@ -92,7 +92,7 @@ no_rights() {
 	not grep -q tank <(as_third_user daos pool list)
 	as_third_user daos_server generate-certs --dir "$home3/own"
 	for cert in - "$home3/own/admin" "$home3/own/server"; do
-		[ "$(as_third_user python3 "$helpers/programs/methods.py" "$port" "$certs/daosCA.crt" "$cert" "${names[@]}" | grep -c ' 403$')" = ${#names[@]} ]
+		[ "$(as_third_user python3 "$helpers/security/methods.py" "$port" "$certs/daosCA.crt" "$cert" "${names[@]}" | grep -c ' 403$')" = ${#names[@]} ]
 	done
 	[ "$(methods "$certs/agent" "${names[@]}" | grep -v ' 403$')" = 'attach-info 200' ]
 	[ -z "$(methods "$certs/admin" --key)" ]
@@ -270,7 +270,7 @@ quiet_logs() { # at the most talkative level, no log has a key or a handle, whic
 	D_LOG_MASK=DEBUG D_LOG_FILE=$work/own/log/client.log own_system --no-copy
 	echo text >"$work/own.mnt/file"
 	secrets=$(
-		python3 "$helpers/programs/methods.py" $((port + 1)) "$work/own/etc/certs/daosCA.crt" "$work/own/etc/certs/agent" --key | cut -d : -f 2 | cut -c 1-16
+		python3 "$helpers/security/methods.py" $((port + 1)) "$work/own/etc/certs/daosCA.crt" "$work/own/etc/certs/agent" --key | cut -d : -f 2 | cut -c 1-16
 		sed -sn 2p "$work"/own/etc/certs/*.key | cut -c 49-
 		find "/proc/$(cat "$work/own/run/daos_agent.pid")/fd" -lname '*/daos_agent.*/*' -printf '%l\n' | grep -oE '[0-9a-f]{12}$'
 	)

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2016
 # `daos pool move`. A second system of this product stands in for the old one.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests move_whole_pool
 full_tests move_into_tight_pool move_names_other_objects move_unlisted_akeys move_unreadable_source move_refused_link_target move_keeps_etags
@@ -9,7 +9,7 @@ full_tests move_refusals move_interrupted move_in_parts move_by_user move_betwee
 
 setup() {
 	qs --ranks 2 --size 4GiB --no-copy
-	gcc -o "$work/sample_objects" "$helpers/programs/sample_objects.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
+	gcc -o "$work/sample_objects" "$helpers/mover/sample_objects.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
 }
 
 old() {
@@ -31,7 +31,7 @@ move() { daos pool move --src "local:daos://$pool${only:+/$only}" --dst "daos://
 noted() { "$@" 2>notices || { cat notices >&2 && false; }; }
 mount_old() { mkdir -p "$work/at-old" && old dfuse -m "$work/at-old" --pool "$pool" --cont "$@"; }
 mount_new() { mkdir -p "$work/at-new" && dfuse -m "$work/at-new" --pool "$pool" --cont "$@"; }
-same() { python3 "$helpers/programs/same_tree.py" "$@"; }
+same() { python3 "$helpers/mover/same_tree.py" "$@"; }
 listing() { (cd "$1" && find . -path ./sub/linked -prune -o -printf '%p %y %m %U %G %n %T@ %l\n' | sort); }
 dicts() { PYTHONPATH=$(echo "$prefix"/lib64/python3*/site-packages) python3 -c "import pydaos, sys; $1" "${@:2}"; }
 old_dicts() { DAOS_AGENT_DRPC_DIR=$work/old/run/agent dicts "$@"; }
@@ -281,7 +281,7 @@ move_names_other_objects() { # and none of those that libdfs keeps for itself
 
 move_unlisted_akeys() {
 	old_system fen
-	gcc -shared -fPIC -o flat_keys.so "$helpers/programs/flat_keys.c" -I"$prefix/include"
+	gcc -shared -fPIC -o flat_keys.so "$helpers/mover/flat_keys.c" -I"$prefix/include"
 	old daos container create --properties=rd_fac:0 fen arrays
 	old "$work/sample_objects" arrays fen arrays >written
 	old daos container create-snap fen arrays --snap unfinished-move

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # Metrics of servers and clients, and the commands of dmg for finding faults.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests server_metrics service_requests marked_handles idle_connections client_metrics collect_log
 full_tests collect_log_options system_commands log_masks

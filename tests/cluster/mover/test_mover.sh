@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2016
 # daos filesystem copy and daos container clone, as an ordinary user.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests copy_round_trip copy_refused copy_shared clone_posix
 full_tests other_source_spares_the_root copy_beside_stopped_mount
@@ -37,7 +37,7 @@ PYTHON
 }
 
 copy() { as_user daos filesystem copy "$@"; }
-same() { python3 "$helpers/programs/same_tree.py" "$@"; }
+same() { python3 "$helpers/mover/same_tree.py" "$@"; }
 count() { python3 -c 'import json, sys; print(json.load(sys.stdin)["response"]["copy_stats"][sys.argv[1]])' "$1"; }
 kib() { du -k "$1" | cut -f 1; }
 refused() { # refused TEXT COMMAND...: one line that has the text
@@ -188,7 +188,7 @@ copy_mounts() {
 	trap 'unmount "$home1/mounted"' EXIT
 	not as_user test -e "$at/new"
 	copy -s "$home1/odd" -d "$at/new" | grep 'copied to DAOS'
-	as_user python3 "$helpers/programs/same_tree.py" "$home1/odd" "$at/new"
+	as_user python3 "$helpers/mover/same_tree.py" "$home1/odd" "$at/new"
 	refused 'into itself' copy -s daos://tank/mounted/new -d "$at/new/dir2"
 
 	as_user daos container create-snap tank mounted --snap 'then'

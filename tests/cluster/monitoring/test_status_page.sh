@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # The status page in Chromium, and the alert rules and the dashboard in a real Prometheus.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests alert_rules page_and_alerts
 
@@ -14,7 +14,7 @@ setup() {
 }
 
 alert_rules() {
-	cp "$prefix/share/daos/monitoring/alerts.yml" "$helpers/programs/alerts_test.yml" "$work"
+	cp "$prefix/share/daos/monitoring/alerts.yml" "$helpers/monitoring/alerts_test.yml" "$work"
 	promtool check rules --lint-fatal "$work/alerts.yml"
 	promtool test rules "$work/alerts_test.yml"
 }
@@ -27,5 +27,5 @@ page_and_alerts() {
 	promtool check config "$work/prometheus.yml"
 	prometheus --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" \
 		--web.listen-address "127.0.0.1:$((port + 1))" 2>"$work/prometheus.log" &
-	python3 -B "$helpers/programs/status_page.py" "$work/sys" "$mnt" "$prefix" "$telemetry_port" $((port + 1))
+	python3 -B "$helpers/monitoring/status_page.py" "$work/sys" "$mnt" "$prefix" "$telemetry_port" $((port + 1))
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # Servers that are built with AddressSanitizer, while jobs run and the monitoring reads everything.
-. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests watched_jobs_harm_no_server
 
