@@ -907,7 +907,7 @@ MUTANTS = [
     ("an engine that has just started agrees to a snapshot", "../server/engine/snap.c",
      "req->step != STEP_RELEASE && !takes_part(e)", "false", "left-out"),
     ("an engine takes its epochs from its machine's clock", "../runtime/system_clock.c",
-     "apart <= SYSTEM_CLOCK_NEAR_MS * MS ? machine : system", "apart <= UINT64_MAX / 2 ? machine : system", "clocks"),
+     "apart <= SYSTEM_CLOCK_NEAR_MS * MS_NS ? machine : system", "apart <= UINT64_MAX / 2 ? machine : system", "clocks"),
     ("the system time follows a short step of all clocks", "../server/mgmt/leader/clock.c",
      "STEP_AFTER_MS = 30000", "STEP_AFTER_MS = 1000", "clocks"),
     ("a request fails on an engine that has not heard of a step of the time", "../server/engine/clock.c",
@@ -1268,7 +1268,7 @@ MUTANTS = [
      "if (takes_rebuild_space(cont->pool, io)) until_ns = now_ns + 8000000000; "
      "if (own == NULL && now_ns < until_ns && space_taken(io, cont->pool, true).large_bytes != 0 &&", "mixed-full"),
     ("oracle: a rank that has just died is drained instead of excluded", "../server/mgmt/requests/svc_targets.c",
-     "xs_now_fresh_ns(c->mgmt->xs) + QUIET_PAUSE_MS * 1000000ull;", "xs_now_fresh_ns(c->mgmt->xs) - QUIET_MS * 1000000ull;", "mixed-removal"),
+     "xs_now_fresh_ns(c->mgmt->xs) + QUIET_PAUSE_MS * MS_NS;", "xs_now_fresh_ns(c->mgmt->xs) - QUIET_MS * 1000000ull;", "mixed-removal"),
     ("oracle: a target whose log fails is waited for", "../server/pool/pool_out.c", "return shard->open_rc == -DER_IO || shard->open_rc == -DER_NOSPACE;",
      "return false;", "mixed-minority"),
     ("a repair keeps a file whose members differ", "../client/dfs/check/older.c", "== -DER_MISMATCH;", "== 1;", "former"),
