@@ -120,10 +120,6 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 		    cli, -DER_INVAL,
 		    "%s is a link to container %s; give its path in a mount to destroy both", path,
 		    t->cont);
-	if (rc == EXDEV)
-		return cli_fail(cli, -DER_INVAL,
-				"%s shows a snapshot; `daos container destroy-snap` destroys one",
-				path);
 	if (rc == ENOTEMPTY && path != NULL)
 		return cli_fail_errno(
 		    cli, rc,

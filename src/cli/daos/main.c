@@ -59,7 +59,11 @@ take_path(struct cli *cli, struct target *t, const char *path)
 		rc = resolve_by_parent(path, &attr);
 	if (rc == 0 && cli_changes_whole_container(cli) && path_shows_snapshot(path)) {
 		duns_destroy_attr(&attr);
-		rc = EXDEV;
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "%s shows a snapshot, and %s changes the container itself; name the "
+		    "container, or destroy a snapshot with `daos container destroy-snap`",
+		    path, cli_command(cli));
 	}
 	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s", path, place_error_text(rc));

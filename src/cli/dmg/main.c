@@ -139,8 +139,8 @@ resolve(struct cli *cli, const char *path, struct cli_address *ret)
 
 	if (path_shows_snapshot(path))
 		return cli_fail(cli, -DER_INVAL,
-				"%s leads into snapshots, and %s takes the container itself", path,
-				cli_command(cli));
+				"%s shows a snapshot, and %s takes the container itself; name it",
+				path, cli_command(cli));
 	if (getxattr(path, "user.daos", value, sizeof(value) - 1) < 0 && errno != ENODATA &&
 	    errno != ENOTSUP)
 		return cli_fail_errno(cli, errno, "%s", path);

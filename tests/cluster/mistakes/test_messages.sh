@@ -14,7 +14,7 @@ units_in_words() {
 	"${create[@]}" units
 	fails_with 'no unit m; write 30min' "${set[@]}" snap_schedule:30m
 	says 'every hour, kept for 2 hours; one snapshot every month, kept for 30 months' "${set[@]}" snap_schedule:30mo+2h
-	says ' 2h+30m ' daos container get-prop tank units snap_schedule
+	says ' 2h+30mo ' daos container get-prop tank units snap_schedule
 	omits WARNING "${set[@]}" snap_schedule:30mo
 	says 'keep_destroyed 6m means only 6 minutes' dmg pool set-prop tank keep_destroyed:6m
 	says 'keep_destroyed 6mo means 180 days' dmg pool set-prop tank keep_destroyed:6mo

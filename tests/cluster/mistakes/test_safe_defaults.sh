@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests rollback_keeps_the_present rollback_without_room copy_names_other_objects snapshot_is_not_the_container
-full_tests label_begins_with_uuid weak_class_is_named help_sets_things_apart dmg_examples
+full_tests label_begins_with_uuid weak_class_is_named insecure_agent_is_named user_without_a_name help_sets_things_apart dmg_examples
 
 kept_names() { daos container list-snaps tank "$1" | grep -o 'before-rollback-[0-9TZ-]*'; }
 
@@ -88,9 +88,9 @@ snapshot_is_not_the_container() {
 	start-dfuse.sh -m "$work/shown" --pool tank --cont home --snap=shown
 	for command in evict 'set-attr --attr k --value v' 'set-owner --user root@'; do
 		# shellcheck disable=SC2086
-		fails_with 'leads into snapshots' daos container $command --path "$work/shown"
+		fails_with 'shows a snapshot' daos container $command --path "$work/shown"
 	done
-	fails_with 'leads into snapshots' dmg container set-owner "$work/shown" --user root@
+	fails_with 'shows a snapshot' dmg container set-owner "$work/shown" --user root@
 	daos container query --path "$work/shown"
 	unmount "$work/shown"
 }
@@ -117,6 +117,26 @@ weak_class_is_named() {
 	[ "$(grep -c 'class SX tolerates' refusals)" = 2 ]
 	not grep 'Remove a directory' refusals
 	omits 'stays on' daos container create --properties=cksum:off,srv_cksum:off tank unchecked
+}
+
+insecure_agent_is_named() {
+	local agent
+	mkdir insecure
+	echo "{port: $port, access_points: [localhost], runtime_dir: $work/insecure, transport_config: {allow_insecure: true}}" >insecure.yml
+	daos_agent -o insecure.yml &
+	agent=$!
+	eventually test -S insecure/daos_agent.sock
+	DAOS_AGENT_DRPC_DIR=$work/insecure fails_with 'allow_insecure must be the same' daos pool query tank
+	kill $agent
+}
+
+user_without_a_name() {
+	local as=(setpriv --reuid=54321 --regid=54321 --clear-groups env -i HOME="$work/nameless" PATH="$PATH")
+	need_users
+	install -d -o 54321 nameless
+	trap '"${as[@]}" daos-local remove --dir "$work/nameless/sys"' EXIT
+	"${as[@]}" daos-local start --dir "$work/nameless/sys" --port $((port + 1)) --ranks 1 --size 256MiB >started
+	grep 'going on without a mount; .*a name for the user id 54321' started
 }
 
 help_sets_things_apart() {

@@ -106,8 +106,8 @@ def options(*reserved: str) -> Check:
     return check
 
 
-label = text(r"(?i)(?![0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8})\w[\w.:-]{0,126}",
-             "a label of letters, digits and . _ : - that does not begin with a UUID")
+label = text(r"(?i)(?![0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8}$)\w[\w.:-]{0,126}",
+             "a label of letters, digits and . _ : - that is not a UUID")
 path = text(r"[^\x00-\x1f\ud800-\udfff]+", "a path")
 drives = list_of(text(r"/dev/[\w./:+@=-]+|([0-9a-fA-F]{4,5}:)?[0-9a-fA-F]{2}:[0-9a-fA-F]{2}\.[0-7]", "a path in /dev or a PCI address"))
 interfaces = list_of(text(r"\w[\w.-]{0,14}", "the name of an interface"), repeats=True)
