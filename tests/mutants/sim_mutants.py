@@ -199,7 +199,7 @@ TESTS = {
     "interrupted": ("tests/sim/test_sim_interrupted", [], {"SIM_RUNS": "13"}),
     **{f"long-{scene}": ("tests/sim/test_sim_long_writes", [scene], {"SIM_RUNS": "13"}) for scene in (
         "crowd", "epochs_ascend", "handle_ends", "job_continues", "late_copies", "long_writer_dies", "needs_no_poll", "pieces_reach_quota",
-        "snapshot_beside_resync", "suspended_in_full_pool", "trips", "truncated_meanwhile", "unaligned", "writer_dies")},
+        "flushes_are_shared", "snapshot_beside_resync", "suspended_in_full_pool", "trips", "truncated_meanwhile", "unaligned", "writer_dies")},
     "behind-holes": ("tests/sim/test_sim_behind", ["crash_leaves_no_hole"], SEEDS),
     "small_punch": ("tests/sim/test_sim_small_punch", [], SEEDS),
     "streams": ("tests/sim/test_sim_streams", [], SEEDS),
@@ -667,6 +667,9 @@ MUTANTS = [
     ("long writes: a window is staged again for ever", "../client/array/ordered.c",
      "loss_nr == WINDOW_LOSSES_MAX",
      "loss_nr == 1000 * WINDOW_LOSSES_MAX", "long-crowd"),
+    ("long writes: each piece waits for the log before it looks for a truncation", "../server/object/wide/mark.c",
+     "DAOS_EPOCH_MAX, VOS_FETCH_HINT, &mark);",
+     "DAOS_EPOCH_MAX, 0, &mark);", "long-flushes_are_shared"),
     ("long writes: a write without room goes on in windows", "../client/array/ordered.c",
      "round->single_end = round->io->req_nr;",
      "return rc;", "long-suspended_in_full_pool"),

@@ -62,7 +62,7 @@ fetched_take(const struct vos_fetch *f, struct mark *ret_mark)
  * there is none. */
 static int co_fn
 mark_read(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *array,
-	  uint64_t epoch, struct mark *ret_mark)
+	  uint64_t epoch, uint32_t fetch_flags, struct mark *ret_mark)
 {
 	const struct obj_head head = {.oid = mark_oid(array->oid), .shard = array->shard};
 	const struct rpc_in in = {.deadline_ns = xs_now_ns(svc->xs) + WAIT_MS * MS_NS};
@@ -83,7 +83,7 @@ mark_read(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *a
 		return rc ?: -DER_NONEXIST;
 	keys_init(&dkey, &iod);
 	do
-		rc = vos_fetch_begin(vos, &io, 0, &f);
+		rc = vos_fetch_begin(vos, &io, fetch_flags, &f);
 	while (obj_read_again(svc, cont, &ro, &rc));
 	if (rc == 0) {
 		rc = fetched_take(f, ret_mark);
@@ -212,7 +212,7 @@ cut_finish(struct cut *c, const struct obj_head *array)
 	do {
 		c->caller.map_ver = cont->pool->map_ver;
 		rc = is_leader(c, array)
-			 ? mark_read(c->caller.svc, cont, array, DAOS_EPOCH_MAX, &c->mark)
+			 ? mark_read(c->caller.svc, cont, array, DAOS_EPOCH_MAX, 0, &c->mark)
 			 : -DER_AGAIN;
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
@@ -277,7 +277,7 @@ mark_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *
 	enum { LOOKS_MAX = 4 };
 
 	for (int i = 0; i < LOOKS_MAX; i++) {
-		int rc = mark_read(svc, cont, array, DAOS_EPOCH_MAX, ret_mark);
+		int rc = mark_read(svc, cont, array, DAOS_EPOCH_MAX, 0, ret_mark);
 
 		if (rc == 0)
 			rc = leader_await(svc, cont, array->oid, wait_ms);
@@ -298,7 +298,8 @@ obj_mark_admit_update(struct obj_svc *svc, const struct rpc_in *in, struct cont_
 		return -DER_NO_PERM;
 	if ((m->rw_flags & (OBJ_RW_PROOF | OBJ_RW_ABANDON)) != 0 || !summary_possible(m->head.oid))
 		return 0;
-	rc = mark_read(svc, cont, &m->head, DAOS_EPOCH_MAX, &mark);
+	/* The removal of a mark need not be durable yet: the update follows it in the log. */
+	rc = mark_read(svc, cont, &m->head, DAOS_EPOCH_MAX, VOS_FETCH_HINT, &mark);
 	if (rc != 0 || m->head.client[0] == mark.client[0]) /* the trim of this truncation */
 		return rc == -DER_NONEXIST ? 0 : rc;
 	rc = mark_await(svc, cont, &m->head, in->opc == OPC_OBJ_UPDATE ? WAIT_MS : TX_WAIT_MS,
@@ -335,7 +336,7 @@ obj_mark_admit_query(struct obj_svc *svc, struct cont_shard *cont, const struct 
 	if (m->dkey.iov_len != 0 || m->punches || m->revoke != 0 || !summary_possible(m->head.oid))
 		return 0;
 	if (obj_read_fixed(&m->head)) {
-		rc = mark_read(svc, cont, &m->head, m->head.epoch, &mark);
+		rc = mark_read(svc, cont, &m->head, m->head.epoch, 0, &mark);
 		if (rc == 0)
 			(void)mark_await(svc, cont, &m->head, WAIT_MS, &mark);
 		return rc == 0 ? -DER_TX_RESTART : rc == -DER_NONEXIST ? 0 : rc;
@@ -408,7 +409,7 @@ cut_commit(struct cut *c, struct rpc_in *in, const struct summary_req *m)
 	else if (rc == -DER_NOSPACE)
 		rc = obj_refuse(c->caller.svc, c->caller.cont, &m->head, rc, &(uint64_t){0});
 	/* A late copy of a request succeeds without an effect. */
-	if (rc == 0 && mark_read(c->caller.svc, c->caller.cont, &m->head, DAOS_EPOCH_MAX,
+	if (rc == 0 && mark_read(c->caller.svc, c->caller.cont, &m->head, DAOS_EPOCH_MAX, 0,
 				 &(struct mark){0}) != -DER_NONEXIST)
 		return 0;
 	c->caller.map_ver = c->caller.cont->pool->map_ver;
@@ -448,7 +449,7 @@ obj_mark_truncate(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *con
 	rc = is_leader(&c, &array) && !awaits_snapshot(svc, cont) ? cut_enter(&c) : -DER_AGAIN;
 	if (rc != 0)
 		return rc;
-	rc = mark_read(svc, cont, &array, DAOS_EPOCH_MAX, &c.mark);
+	rc = mark_read(svc, cont, &array, DAOS_EPOCH_MAX, 0, &c.mark);
 	rc = rc == -DER_NONEXIST ? cut_commit(&c, in, m) : rc ?: -DER_AGAIN;
 	if (rc == 0) {
 		list_del(

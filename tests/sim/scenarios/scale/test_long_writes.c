@@ -752,6 +752,27 @@ transfers_overlap(uint64_t seed)
 	site_close();
 }
 
+/* The windows of many writers go into the same writes of the logs. */
+static void
+flushes_are_shared(uint64_t seed)
+{
+	constexpr uint64_t FLUSH_NS = 20 * SC_MS;
+	struct sc *sc = &site.sc;
+	uint64_t began_ns;
+
+	site_open_with((struct sc_conf){.seed = seed}, 256 * MIB);
+	large_array_open(seed % 2 == 0 ? OC_EC_2P1G1 : OC_RP_2G1);
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		mem_disk_latency(sc->nodes[node].disk, 0, FLUSH_NS, 0);
+	began_ns = sim_now_ns(sc->sim);
+	for (uintptr_t i = 0; i < CROWD; i++)
+		sc_spawn(sc, 1, share_write, (void *)i);
+	SC_CHECK(sc_join(sc, 10 * SC_SEC));
+	SC_CHECK(sim_now_ns(sc->sim) - began_ns < 8 * FLUSH_NS);
+	array_close();
+	site_close();
+}
+
 enum { ONE_WAY_MS = 50 };
 
 static uint64_t
@@ -854,6 +875,7 @@ main(int argc, char **argv)
 	    {"unaligned", unaligned},
 	    {"needs_no_poll", needs_no_poll},
 	    {"transfers_overlap", transfers_overlap},
+	    {"flushes_are_shared", flushes_are_shared},
 	    {"trips", trips},
 	    {NULL, NULL},
 	};
