@@ -331,11 +331,12 @@ rollback_under_quota() {
 	unmounted_for "$a" unmounted_for "$work/b" "${rollback[@]}"
 	[ -z "$(diff -r "$work/b/.snapshots/old" "$work/b")" ]
 
-	# Beyond the quota, a rollback that only removes still works.
+	# Beyond the quota, a rollback that only removes still works, but only without a snapshot.
 	daos container set-prop tank rolled quota:none,quota_files:none
 	eventually write "$a/junk" 4
 	daos container set-prop tank rolled quota:1MiB,quota_files:5
-	unmounted_for "$a" unmounted_for "$work/b" "${rollback[@]}"
+	fails_with 'with --no-snapshot' "${rollback[@]}"
+	unmounted_for "$a" unmounted_for "$work/b" "${rollback[@]}" --no-snapshot
 	not test -e "$a/junk"
 	unmount_both
 }

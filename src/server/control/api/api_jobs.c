@@ -8,6 +8,7 @@
 #include <daos_errno.h>
 
 #include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "proto/metrics/load.h"
 #include "proto/opcodes.h"
 
