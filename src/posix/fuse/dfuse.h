@@ -1015,8 +1015,8 @@ int handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file
 /* NULL: no memory. */
 struct handle *handle_resume(struct node *n, const struct saved_handle *s);
 void handle_release(struct handle *h);
-/* Write on behalf of a mapping, past the page cache. */
-int mapping_write(struct handle *h, char *data, size_t len, off_t off);
+/* Store what is delayed of the file. */
+int handle_sync(struct handle *h);
 /* For O_TRUNC. */
 int node_truncate(struct node *n, dfs_obj_t *obj);
 void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
@@ -1024,14 +1024,19 @@ void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
 void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
-	      struct fuse_file_info *fi);
 void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 			struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
 			struct fuse_file_info *fi_out, size_t len, int flags);
 void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length,
 		  struct fuse_file_info *fi);
 void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
+
+/* --- ops_write.c --- */
+
+/* Write on behalf of a mapping, past the page cache. */
+int mapping_write(struct handle *h, char *data, size_t len, off_t off);
+void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
+	      struct fuse_file_info *fi);
 
 /* --- ops_dir.c --- */
 

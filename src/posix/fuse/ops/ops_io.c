@@ -1,4 +1,4 @@
-/* Open files and their data. */
+/* Open files, and all their requests but writes. */
 #include <elf.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -14,7 +14,6 @@
 #include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/pages/parts.h"
 #include "posix/fuse/pages/page_io.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/pages/write_chain.h"
@@ -406,7 +405,7 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	reply_rc(req, rc);
 }
 
-static int
+int
 handle_sync(struct handle *h)
 {
 	int rc = dfs_delay_flush(h->obj, DFS_FLUSH_ATTRS);
@@ -562,210 +561,6 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	while (!read_answer(req, h, size, off, loads))
 		;
 	node_close(n);
-}
-
-static int
-write_now(struct handle *h, const char *data, size_t size, off_t *off,
-	  const struct append_part *append)
-{
-	dfs_t *dfs = h->node->vol->dfs;
-	daos_off_t at = *off;
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc;
-
-	d_iov_set(&iov, (void *)data, size);
-	rc = append != NULL ? append_once(h, &sgl, append->hold, &at)
-			    : dfs_write(dfs, h->obj, &sgl, at, NULL);
-	*off = (off_t)at;
-	return rc;
-}
-
-/* The kernel tells msync() and close(), but not the unlock that may be waiting for these pages. The
- * pages of a fenced program are not those of a later unlock. */
-static void
-pages_failed(struct node *n, int rc)
-{
-	node_lock(n);
-	n->opened->page_error = rc;
-	n->opened->page_error_nr += !request_admission()->only_lost;
-	node_unlock(n);
-	pages_distrust(n);
-	node_attrs_drop(n);
-}
-
-/* The kernel writes a page back up to its own size, which must not make the file longer. */
-static int
-writeback_cut(struct handle *h, off_t off, size_t *len)
-{
-	struct node *n = h->node;
-	uint64_t generation = n->generation;
-	daos_size_t size;
-	int rc;
-
-	if (off + *len <= n->size.newest &&
-	    (dfs_is_delaying(n->obj) ||
-	     (generation != 0 && generation == dfs_obj_cover(n->obj, false))))
-		return 0;
-	rc = delay_drain(n);
-	if (rc == 0)
-		rc = dfs_get_size(n->vol->dfs, h->obj, &size);
-	if (rc == 0)
-		*len = size > (daos_size_t)off ? MIN(*len, size - off) : 0;
-	return rc;
-}
-
-int
-mapping_write(struct handle *h, char *data, size_t len, off_t off)
-{
-	struct page_io pio = {.kind = PAGE_IO_DIRECT, .data = data, .off = off};
-	struct node *n = h->node;
-	struct admission a = {0};
-	int rc = writeback_cut(h, off, &len);
-
-	if (rc != 0 || len == 0)
-		return rc;
-	pio.size = len;
-	rc = page_io_begin(n, &pio);
-	bypass_page_io(n, false);
-	for (rc = rc ?: pages_admit(n, &a); rc == 0; rc = 0) {
-		if (!dfs_delay_write(n->obj, data, len, &off, false, &rc))
-			rc = write_now(h, data, len, &off, NULL);
-		if (rc == 0 || !pages_readmit(n, &a))
-			break;
-	}
-	dc_session_bind(request_admission()->session);
-	node_changed(n);
-	rc = page_io_end(n, &pio, off, rc);
-	page_io_answered(n, &pio);
-	return rc;
-}
-
-static int
-writeback_run(struct handle *h, const char *data, size_t size, off_t off)
-{
-	int rc = pages_admit(h->node, request_admission());
-
-	if (rc != 0)
-		return rc;
-	do {
-		size_t len = size;
-
-		rc = writeback_cut(h, off, &len);
-		if (rc == 0 && len > 0)
-			rc = writeback_store(h, data, size, len, off);
-	} while (rc != 0 && pages_readmit(h->node, request_admission()));
-	return rc;
-}
-
-/* The pages have the data already. The kernel may also have cleared them from its size on. */
-static int
-cached_write_begin(struct handle *h, const char *data, size_t size, off_t off)
-{
-	const uint64_t most = h->node->size.most;
-	const off_t end = (off_t)MIN(most, (uint64_t)off);
-	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
-
-	if (rc == 0)
-		rc = cache_change_record(h, off, data, size);
-	return rc != 0 ? rc : zeroing_check_write(h->node, data, off, size);
-}
-
-void
-op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
-	 struct fuse_file_info *fi)
-{
-	const struct fuse_write_in *in = request_body();
-	struct handle *h = handle_of(fi);
-	struct node *n = h->node;
-	struct append_part appended = {
-	    .off = off, .size = size, .is_cached = (in->write_flags & FUSE_WRITE_LOCKOWNER) == 0};
-	bool append =
-	    (fi->flags & O_APPEND) != 0 && !fi->writepage && append_part_judge(h, &appended);
-	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
-	const bool is_part = request_is_write_part();
-	struct write_part part = {
-	    .off = off, .end = off + (off_t)size, .tid = request_tid(), .append = append};
-	struct chained_write chained = {
-	    .data = data, .off = off, .size = size, .is_cached = appended.is_cached};
-	int rc = !append && !fi->writepage ? write_chain_join(h, &chained) : 0;
-	struct page_io pio = {.kind = fi->writepage ? PAGE_IO_WRITEBACK : PAGE_IO_CACHED,
-			      .data = (char *)data,
-			      .size = size,
-			      .off = off};
-	struct writeback_tell tell = {0};
-	off_t at = off;
-
-	if (is_part)
-		rc = write_part_begin(n, &part) ?: rc;
-	if ((fi->flags & O_DIRECT) != 0)
-		h->has_o_direct = true;
-	if (!h->direct && !fi->writepage)
-		write_event_note(n, appended.is_cached ? CACHED_WRITE_BEGINS : CAPABILITIES_USED);
-	if (rc == 0 && kill && !fi->writepage)
-		rc = node_kill_suid(req, n);
-	if (fi->writepage && n->vol->d->conf.multi_user)
-		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, ino, true);
-	/* As for reads. O_DIRECT also bypasses the cache. */
-	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
-		pio.kind = PAGE_IO_DIRECT;
-	/* The kernel does not know that fcntl() and mmap() should have failed. */
-	if (rc == 0 && !append && (h->flags & O_APPEND) != 0 && obj_has_flag(n->obj, E_APPEND))
-		rc = EPERM;
-	if (rc == 0 && !append && !fi->writepage)
-		rc = bypass_skipped_check(h, off, size);
-	if (rc == 0 && append)
-		rc = bypass_append_await(n) ?: append_part_begin(h, &appended);
-	else if (!fi->writepage)
-		split_call_end(n, true);
-	if (page_io_begin(n, &pio) != 0)
-		rc = ECANCELED;
-	bypass_page_io(n, pio.kind != PAGE_IO_DIRECT);
-	if (rc == 0 && pio.kind == PAGE_IO_CACHED)
-		rc = cached_write_begin(h, data, size, off);
-	if (rc == 0 && pio.kind == PAGE_IO_WRITEBACK)
-		rc = writeback_run(h, data, size, off);
-	else if (rc == 0 && size > 0 && !dfs_delay_write(n->obj, data, size, &at, append, &rc) &&
-		 h->holder.loss == LOST_NOTHING)
-		rc = append ? write_now(h, data, size, &at, &appended)
-			    : write_chain_store(h, &chained);
-	if (chained.size < size) {
-		node_lock(n);
-		size = pio.size = chained.size;
-		node_unlock(n);
-	}
-	rc = append_part_end(h, &appended, at, rc);
-	if (rc == 0 && kill && !fi->writepage) /* the write may have met a new set-id bit */
-		rc = node_kill_suid(req, n);
-	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
-	 * write. */
-	if (rc == 0 && ((h->flags | fi->flags) & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)
-		rc = handle_sync(h);
-	if (h->holder.loss != LOST_NOTHING)
-		rc = EIO;
-	if (rc != 0 && fi->writepage)
-		pages_failed(n, rc);
-	node_changed(n);
-	rc = page_io_end(n, &pio, at, rc);
-	write_chain_leave(h, &chained, rc);
-	if (is_part)
-		write_part_end(n, &part, rc);
-	if (!fi->writepage)
-		write_note_end(h, off + size, rc);
-	if (rc != 0 && pio.kind == PAGE_IO_DIRECT)
-		write_event_note(n, WRITE_FAILED);
-	else if (pio.kind == PAGE_IO_CACHED)
-		write_event_note(n, CACHED_WRITE_ENDS);
-	if (rc == ENOSPC || rc == EDQUOT)
-		tend_soon(n->vol->d, true);
-	if (rc == 0 && fi->writepage)
-		writeback_tell_begin(n, &tell, (struct deleg_range){off, off + size});
-	if (rc != 0)
-		reply_rc(req, delay_error(h) != 0 ? delay_error(h) : rc);
-	else
-		fuse_reply_write(req, size);
-	page_io_answered(n, &pio);
-	writeback_tell_end(n, &tell);
 }
 
 static int

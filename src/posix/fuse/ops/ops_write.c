@@ -1,0 +1,337 @@
+/* The three kinds of write requests: plain writes, appends, and the writebacks of mappings. */
+#include <fcntl.h>
+#include <sys/param.h>
+
+#include "posix/fuse/callers/charge.h"
+#include "posix/fuse/pages/page_io.h"
+#include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/parts.h"
+#include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/pages/write_chain.h"
+#include "posix/fuse/takeover/takeover.h"
+
+struct write_request {
+	fuse_req_t req;
+	struct handle *handle;
+	const char *data;
+	size_t size;
+	off_t off; /* as the kernel believes */
+	off_t at;  /* where the data has gone */
+	int flags; /* of the handle, and those of pwritev2() and fcntl() */
+	bool is_cached;
+	bool kills_suid;
+	bool is_part; /* the kernel may send other parts of its call at the same time */
+	struct write_part part;
+	struct page_io io;
+};
+
+/* --- what all kinds share --- */
+
+static int
+write_now(struct handle *h, const char *data, size_t size, off_t *off,
+	  const struct append_part *append)
+{
+	dfs_t *dfs = h->node->vol->dfs;
+	daos_off_t at = *off;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	d_iov_set(&iov, (void *)data, size);
+	rc = append != NULL ? append_once(h, &sgl, append->hold, &at)
+			    : dfs_write(dfs, h->obj, &sgl, at, NULL);
+	*off = (off_t)at;
+	return rc;
+}
+
+/* The kernel does not know that fcntl() and mmap() should have failed. */
+static int
+overwrite_check(const struct handle *h)
+{
+	return (h->flags & O_APPEND) != 0 && obj_has_flag(h->node->obj, E_APPEND) ? EPERM : 0;
+}
+
+static int
+io_begin(struct write_request *w, enum page_io_kind kind, int rc)
+{
+	struct node *n = w->handle->node;
+
+	w->io =
+	    (struct page_io){.kind = kind, .data = (char *)w->data, .size = w->size, .off = w->off};
+	if (page_io_begin(n, &w->io) != 0)
+		rc = ECANCELED;
+	bypass_page_io(n, kind != PAGE_IO_DIRECT);
+	return rc;
+}
+
+/* No fsync follows a direct write. */
+static int
+result_settle(const struct write_request *w, int rc)
+{
+	if (rc == 0 && (w->flags & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)
+		rc = handle_sync(w->handle);
+	return w->handle->holder.loss != LOST_NOTHING ? EIO : rc;
+}
+
+static void
+answer(struct write_request *w, int rc)
+{
+	struct node *n = w->handle->node;
+
+	if (rc == ENOSPC || rc == EDQUOT)
+		tend_soon(n->vol->d, true);
+	if (rc != 0)
+		reply_rc(w->req, delay_error(w->handle) ?: rc);
+	else
+		fuse_reply_write(w->req, w->size);
+	page_io_answered(n, &w->io);
+}
+
+/* --- writebacks --- */
+
+/* The kernel tells msync() and close(), but not the unlock that may be waiting for these pages. The
+ * pages of a fenced program are not those of a later unlock. */
+static void
+pages_failed(struct node *n, int rc)
+{
+	node_lock(n);
+	n->opened->page_error = rc;
+	n->opened->page_error_nr += !request_admission()->only_lost;
+	node_unlock(n);
+	pages_distrust(n);
+	node_attrs_drop(n);
+}
+
+/* The kernel writes a page back up to its own size, which must not make the file longer. */
+static int
+writeback_cut(struct handle *h, off_t off, size_t *len)
+{
+	struct node *n = h->node;
+	uint64_t generation = n->generation;
+	daos_size_t size;
+	int rc;
+
+	if (off + *len <= n->size.newest &&
+	    (dfs_is_delaying(n->obj) ||
+	     (generation != 0 && generation == dfs_obj_cover(n->obj, false))))
+		return 0;
+	rc = delay_drain(n);
+	if (rc == 0)
+		rc = dfs_get_size(n->vol->dfs, h->obj, &size);
+	if (rc == 0)
+		*len = size > (daos_size_t)off ? MIN(*len, size - off) : 0;
+	return rc;
+}
+
+int
+mapping_write(struct handle *h, char *data, size_t len, off_t off)
+{
+	struct page_io pio = {.kind = PAGE_IO_DIRECT, .data = data, .off = off};
+	struct node *n = h->node;
+	struct admission a = {0};
+	int rc = writeback_cut(h, off, &len);
+
+	if (rc != 0 || len == 0)
+		return rc;
+	pio.size = len;
+	rc = page_io_begin(n, &pio);
+	bypass_page_io(n, false);
+	for (rc = rc ?: pages_admit(n, &a); rc == 0; rc = 0) {
+		if (!dfs_delay_write(n->obj, data, len, &off, false, &rc))
+			rc = write_now(h, data, len, &off, NULL);
+		if (rc == 0 || !pages_readmit(n, &a))
+			break;
+	}
+	dc_session_bind(request_admission()->session);
+	node_changed(n);
+	rc = page_io_end(n, &pio, off, rc);
+	page_io_answered(n, &pio);
+	return rc;
+}
+
+static int
+writeback_run(struct handle *h, const char *data, size_t size, off_t off)
+{
+	int rc = pages_admit(h->node, request_admission());
+
+	if (rc != 0)
+		return rc;
+	do {
+		size_t len = size;
+
+		rc = writeback_cut(h, off, &len);
+		if (rc == 0 && len > 0)
+			rc = writeback_store(h, data, size, len, off);
+	} while (rc != 0 && pages_readmit(h->node, request_admission()));
+	return rc;
+}
+
+static void
+serve_writeback(struct write_request *w)
+{
+	struct handle *h = w->handle;
+	struct node *n = h->node;
+	struct writeback_tell tell = {};
+	int rc;
+
+	if (n->vol->d->conf.multi_user)
+		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, node_id(n), true);
+	rc = io_begin(w, PAGE_IO_WRITEBACK, overwrite_check(h));
+	if (rc == 0)
+		rc = writeback_run(h, w->data, w->size, w->off);
+	rc = result_settle(w, rc);
+	if (rc != 0)
+		pages_failed(n, rc);
+	node_changed(n);
+	rc = page_io_end(n, &w->io, w->off, rc);
+	if (rc == 0)
+		writeback_tell_begin(n, &tell, (struct deleg_range){w->off, w->off + w->size});
+	answer(w, rc);
+	writeback_tell_end(n, &tell);
+}
+
+/* --- the steps of a system call's request --- */
+
+static int
+call_begin(struct write_request *w, bool appends, int rc)
+{
+	struct handle *h = w->handle;
+
+	w->part = (struct write_part){
+	    .off = w->off, .end = w->off + (off_t)w->size, .tid = request_tid(), .append = appends};
+	if (w->is_part)
+		rc = write_part_begin(h->node, &w->part) ?: rc;
+	if ((w->flags & O_DIRECT) != 0)
+		h->has_o_direct = true;
+	if (!h->direct)
+		write_event_note(h->node, w->is_cached ? CACHED_WRITE_BEGINS : CAPABILITIES_USED);
+	return rc == 0 && w->kills_suid ? node_kill_suid(w->req, h->node) : rc;
+}
+
+/* The pages have the data already. The kernel may also have cleared them from its size on. */
+static int
+cached_write_begin(struct handle *h, const char *data, size_t size, off_t off)
+{
+	const uint64_t most = h->node->size.most;
+	const off_t end = (off_t)MIN(most, (uint64_t)off);
+	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
+
+	if (rc == 0)
+		rc = cache_change_record(h, off, data, size);
+	return rc != 0 ? rc : zeroing_check_write(h->node, data, off, size);
+}
+
+static int
+call_io_begin(struct write_request *w, int rc)
+{
+	rc = io_begin(w, w->is_cached ? PAGE_IO_CACHED : PAGE_IO_DIRECT, rc);
+	return rc == 0 && w->is_cached ? cached_write_begin(w->handle, w->data, w->size, w->off)
+				       : rc;
+}
+
+/* Offer the data to write-behind. Returns whether the caller has to store it. */
+static bool
+call_must_store(struct write_request *w, bool appends, int *rc)
+{
+	return *rc == 0 && w->size > 0 &&
+	       !dfs_delay_write(w->handle->node->obj, w->data, w->size, &w->at, appends, rc) &&
+	       w->handle->holder.loss == LOST_NOTHING;
+}
+
+static int
+call_io_end(struct write_request *w, int rc)
+{
+	struct node *n = w->handle->node;
+
+	if (rc == 0 && w->kills_suid) /* the write may have met a new set-id bit */
+		rc = node_kill_suid(w->req, n);
+	rc = result_settle(w, rc);
+	node_changed(n);
+	return page_io_end(n, &w->io, w->at, rc);
+}
+
+static void
+call_end(struct write_request *w, int rc)
+{
+	struct node *n = w->handle->node;
+
+	if (w->is_part)
+		write_part_end(n, &w->part, rc);
+	write_note_end(w->handle, w->off + w->size, rc);
+	if (w->is_cached)
+		write_event_note(n, CACHED_WRITE_ENDS);
+	else if (rc != 0)
+		write_event_note(n, WRITE_FAILED);
+	answer(w, rc);
+}
+
+/* --- plain writes and appends --- */
+
+static void
+serve_plain(struct write_request *w)
+{
+	struct chained_write chained = {
+	    .data = w->data, .off = w->off, .size = w->size, .is_cached = w->is_cached};
+	struct handle *h = w->handle;
+	int rc = call_begin(w, false, write_chain_join(h, &chained));
+
+	if (rc == 0)
+		rc = overwrite_check(h) ?: bypass_skipped_check(h, w->off, w->size);
+	split_call_end(h->node, true);
+	rc = call_io_begin(w, rc);
+	if (call_must_store(w, false, &rc))
+		rc = write_chain_store(h, &chained);
+	if (chained.size < w->size) {
+		node_lock(h->node);
+		w->size = w->io.size = chained.size;
+		node_unlock(h->node);
+	}
+	rc = call_io_end(w, rc);
+	write_chain_leave(h, &chained, rc);
+	call_end(w, rc);
+}
+
+static void
+serve_append(struct write_request *w, struct append_part *appended)
+{
+	struct handle *h = w->handle;
+	int rc = call_begin(w, true, 0);
+
+	if (rc == 0)
+		rc = bypass_append_await(h->node) ?: append_part_begin(h, appended);
+	else
+		split_call_end(h->node, true);
+	rc = call_io_begin(w, rc);
+	if (call_must_store(w, true, &rc))
+		rc = write_now(h, w->data, w->size, &w->at, appended);
+	rc = append_part_end(h, appended, w->at, rc);
+	call_end(w, call_io_end(w, rc));
+}
+
+/* The kernel names a lock owner only in writes that bypass its cache. */
+void
+op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
+	 struct fuse_file_info *fi)
+{
+	const struct fuse_write_in *in = request_body();
+	struct handle *h = handle_of(fi);
+	struct write_request w = {.req = req,
+				  .handle = h,
+				  .data = data,
+				  .size = size,
+				  .off = off,
+				  .at = off,
+				  .flags = h->flags | fi->flags,
+				  .is_cached = (in->write_flags & FUSE_WRITE_LOCKOWNER) == 0,
+				  .kills_suid = !dfuse_of(req)->kills_suid ||
+						(in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0,
+				  .is_part = request_is_write_part()};
+	struct append_part appended = {.off = off, .size = size, .is_cached = w.is_cached};
+
+	if (fi->writepage)
+		serve_writeback(&w);
+	else if ((fi->flags & O_APPEND) != 0 && append_part_judge(h, &appended))
+		serve_append(&w, &appended);
+	else
+		serve_plain(&w);
+}
