@@ -31,6 +31,7 @@
 #include "client/lib/append_hold.h"
 #include "posix/fuse/bypass/bypass.h"
 #include "posix/fuse/names/notify.h"
+#include "posix/fuse/opened.h"
 #include "posix/fuse/shard.h"
 
 enum {
@@ -159,146 +160,6 @@ struct volume {
 
 	struct catalog *catalog;          /* of its snapshots; NULL: it shows none */
 	void (*free)(struct volume *vol); /* of one that borrows its handles, or NULL */
-};
-
-/* How dfuse keeps the pages of an open file current, in case they are mapped (pages/coherence.c).
- */
-struct coherence {
-	struct node *node;
-	struct dfs_watch watch;
-	_Atomic bool filled;    /* the kernel may have valid pages */
-	_Atomic bool tracked;   /* it has a watch, or is in a list of unchecked files */
-	_Atomic bool covered;   /* the watch has seen every change since its pages were right */
-	_Atomic bool writable;  /* it is in that list of the mount */
-	_Atomic bool listed;    /* it may be in one of the other lists */
-	_Atomic bool synced;    /* a program has called fsync() since its pages were dropped */
-	_Atomic bool contended; /* another node has changed the small file under its pages */
-	_Atomic uint64_t changed_ns; /* the data of a small file is good only if it is newer */
-	_Atomic uint32_t told_nr;    /* changes of other nodes since the last load */
-	/* Under the lock of the mount's mappings: */
-	struct list of_unchecked, of_writable;
-	_Atomic uint32_t doubt_nr;
-	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
-	_Atomic uint32_t futile_nr;
-	/* Under the node's lock: */
-	bool covering;                  /* the first load is getting the watch */
-	off_t written_off, written_end; /* by writebacks since the last fsync() */
-	struct list tells;              /* of writebacks, oldest first (pages/tell.c) */
-	struct list followed;           /* struct followed_write */
-	int tell_rc;                    /* of one that has failed, until a program hears of it */
-	uint64_t grown_to, grown_ns;    /* the size after another node's change, and when asked */
-	bool growing;                   /* a job gives that to the kernel */
-	int flush_fd;                   /* of the thread of pages/flush.c, or -1 */
-	struct interest *interest;      /* see pages/interest.c; may be NULL */
-	struct exclusive {
-		struct range_set *stored;  /* the pages that it has made exclusive; may be NULL */
-		struct deleg_range shared; /* has none, as far as the node has heard */
-		uint64_t ahead_end;        /* of the last read-ahead */
-		struct deleg_range span;   /* of the exclusive pages that the node has heard of */
-		struct deleg_range announced; /* by itself, and surely exclusive since then */
-		bool has_rivals;              /* other nodes may have some */
-		uint64_t heard_number, taken_number; /* of the last event in the span, and take */
-		uint32_t taking_nr;                  /* loads that wait for other nodes */
-		struct deleg_range loaded;           /* by the last load, at loaded_ns */
-		uint64_t loaded_ns;
-		uint32_t unused_nr; /* loads in a row whose pages have gone without a store */
-	} exclusive;
-};
-
-struct mappings {
-	pthread_mutex_t lock;
-	struct list unchecked;      /* no delegation vouches for their pages */
-	struct list until_locked;   /* only a lock checks them */
-	struct list writable;       /* they may have dirty pages */
-	uint32_t drop_nr;           /* jobs for which the release of a delegation waits */
-	_Atomic bool is_probing;    /* a job finds out when delegations are to be had again */
-	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
-};
-
-/* The system call for which the mount holds a file's append lock (pages/split_call.h). */
-struct split_call {
-	enum { CALL_NONE, CALL_APPENDS, CALL_TRUNCATES } kind;
-	bool is_busy; /* a request is using the hold */
-	bool is_due;  /* a job has to wait for its end */
-	bool is_last; /* the latest part */
-	uint32_t part_nr, watcher_nr;
-	uint64_t fh;
-	off_t next_off;
-	struct dc_append_hold hold;
-};
-
-/* What a node has only while it is open. It changes under the node's lock. */
-struct opened {
-	struct list handles; /* of a file, oldest first */
-	uint32_t handle_nr;
-	struct locks *locks;  /* NULL: there have been none */
-	_Atomic bool is_kept; /* the mount keeps its lock */
-	int page_error;       /* of the last mapped page that could not be written */
-	uint32_t page_error_nr;
-	_Atomic uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
-	_Atomic uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
-	struct list page_ios;                     /* what is under way (page_io.h), oldest first */
-	struct list write_parts;                  /* see pages/parts.h */
-	struct list write_chains;                 /* see pages/write_chain.h */
-	uint32_t chained_nr;                      /* how often a request has joined or left one */
-	uint32_t passing_nr; /* threads of dfuse that wait for the end of their calls */
-	bool watches_chains;
-	uint32_t reader_nr;         /* handles that can be read or mapped */
-	_Atomic uint32_t mapper_nr; /* of them, those that allow a writable mapping */
-	_Atomic uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
-	uint32_t distrust_nr;                         /* calls of pages_distrust() */
-	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
-	uint32_t refresh_nr;      /* requests that may be about to send one */
-	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
-	_Atomic uint64_t notified_ns; /* when a notification last did so */
-	uint64_t overtakes_ns;        /* it may have overtaken the requests that began until then */
-	uint64_t refused_off,
-	    refused_end; /* of that read; a read within it is its second attempt */
-	bool shrunk;     /* its size has been too large, and no write has shown it right since */
-	_Atomic uint64_t written_back_ns; /* when a mapping last sent changes */
-	_Atomic uint64_t appended_ns;     /* when a read() last found it longer */
-	uint32_t short_nr;                /* reads of pages that have ended early */
-	uint32_t raise_nr, setter_nr;     /* requests within size_raise(), and size_set_begin() */
-	pid_t setter; /* the thread of the last of those, and when it was answered */
-	uint64_t set_ns;
-	bool set_by_write;
-	pid_t asker; /* the thread that last got attributes; when it did, and when another did */
-	uint64_t asker_ns, other_asker_ns;
-	uint32_t awaiting_nr;   /* requests that wait for the setters */
-	uint64_t wrote_ns;      /* when the last write() ended */
-	pid_t writer;           /* its thread, if the file has cached handles */
-	uint32_t unanswered_nr; /* such writes that have ended, and whose answer is not sent yet */
-	struct list raises;     /* those that raise_nr counts */
-	uint32_t lowering_nr;   /* jobs that are lowering the kernel's size (pages/lower.c) */
-	struct list lowerings;  /* their threads */
-	uint32_t starved_nr;    /* loads that wait for that, and for which direct writes wait */
-	uint64_t lower_to;
-	pid_t fresh_asker; /* no notification has come since this thread's last answer */
-	uint64_t cached_end, cached_ns; /* of the last write through the cache, and its beginning */
-	/* The kernel keeps this size if a notification overtakes the answer that is to lower it, at
-	 * answered_ns. That time is UINT64_MAX if none has gone out, or one may have been
-	 * overtaken. */
-	uint64_t former_size, answered_ns;
-	uint64_t raised_to; /* the size that the last raise has given the kernel */
-	uint64_t
-	    raised_from; /* the kernel's size before the last raise; see pages/failed_write.c */
-	uint64_t dropped_end; /* a size whose last page was dropped since the file shrank, or 0 */
-	bool unreached;       /* the last attempt to lower the size has found no path to the file */
-	pid_t reader;         /* the last thread that has asked for the size through a descriptor */
-	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size for that, and when */
-	_Atomic uint64_t lowered_ns;
-	uint32_t conflict_nr; /* writebacks that have failed for a write of another node */
-	struct coherence coherence;
-	uint32_t flush_nr;    /* threads of dfuse that are opening it (pages/flush.c) */
-	struct list zeroings; /* see pages/zeroing.c */
-	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
-	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
-	struct range_set *mappable; /* see pages/holes.c; may be NULL */
-	struct split_call call;
-	struct sorted_names *sorted_names; /* of a directory: the newest copy in use, or NULL */
-	struct bypass_file bypass;
-	struct dfs_ahead *ahead; /* it ends with the last handle */
-	uint64_t emptied_ns;     /* when an open last made the kernel drop the pages */
 };
 
 /* The kernel's size of a file lies from least to most, because it may have ignored an answer. */
@@ -472,7 +333,7 @@ struct dfuse {
 	uint64_t alias_secret; /* see pages/alias.c */
 	struct server *server;
 	struct kernel_cache *kernel_cache;
-	struct mappings mappings;
+	struct mappings *mappings;
 	pthread_mutex_t lock; /* of all below */
 	struct list volumes, lock_waiters;
 	struct list due_times;                 /* see tend.c */
@@ -632,6 +493,8 @@ bool node_name_drop(const struct node *dir, const char *name);
 bool node_path(struct node *dir, const char *name, char path[PATH_MAX]);
 /* Count a user of n->opened, which also holds a reference. */
 int node_open(struct node *n);
+/* The same for a node that is open. */
+void node_reopen_locked(struct node *n);
 void node_close(struct node *n);
 /* Call after a change through this mount, before it is acknowledged. */
 void node_changed(struct node *n);

@@ -184,8 +184,7 @@ handle_close(struct hnode *entry, void *arg)
 {
 	struct handle *h = container_of(entry, struct handle, of_mount);
 
-	dfs_ahead_destroy(h->node->opened->ahead);
-	h->node->opened->ahead = NULL;
+	dfs_ahead_destroy(ahead_detach_locked(h->node->opened));
 	dfs_release(h->obj);
 	free(h->name);
 	free(h);
@@ -217,12 +216,11 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	node_table_init(d);
 	list_init(&d->due_times);
 	list_init(&d->lock_waiters);
-	mappings_init(&d->mappings);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);
 	if (conf->role != ROLE_TRIAL)
 		bypass_init(d);
-	rc = kernel_cache_init(d);
+	rc = mappings_init(d) ?: kernel_cache_init(d);
 	if (rc == 0)
 		rc = volume_home(d, err, err_len);
 	if (rc == 0)
@@ -251,6 +249,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	node_table_fini(d);
 	daos_fini();
 	ending_unwatch();
+	free(d->mappings);
 	free(d->server); /* the notifiers use it too */
 	free(d);
 	return rc;

@@ -56,19 +56,6 @@ node_table_init(struct dfuse *d)
 }
 
 static void
-opened_free(struct opened *o)
-{
-	if (o == NULL)
-		return;
-	locks_free(o->locks);
-	zeroings_free(o);
-	free(o->mappable);
-	free(o->coherence.interest);
-	free(o->coherence.exclusive.stored);
-	free(o);
-}
-
-static void
 node_free(struct node *n)
 {
 	struct volume *vol = n->vol;
@@ -78,7 +65,7 @@ node_free(struct node *n)
 	free(n->dir_name);
 	if (n->obj != NULL)
 		dfs_release(n->obj);
-	opened_free(n->opened);
+	opened_destroy(n->opened);
 	record_free(n->saved);
 	free(n);
 	volume_put(vol);
@@ -503,32 +490,26 @@ node_forget(struct node *n, uint64_t nr)
 	node_free(n);
 }
 
+void
+node_reopen_locked(struct node *n)
+{
+	n->opened->handle_nr++;
+	n->refs++;
+}
+
 int
 node_open(struct node *n)
 {
-	struct opened *o;
-	int rc = ENOMEM;
+	bool is_open;
 
 	node_lock(n);
-	if (n->opened == NULL && (o = calloc(1, sizeof(*o))) != NULL) {
-		list_init(&o->handles);
-		list_init(&o->page_ios);
-		list_init(&o->write_parts);
-		list_init(&o->write_chains);
-		list_init(&o->zeroings);
-		list_init(&o->raises);
-		list_init(&o->lowerings);
-		mapping_init(&o->coherence, n);
-		o->raised_from = SIZE_UNKNOWN;
-		n->opened = o;
-	}
-	if (n->opened != NULL) {
-		n->opened->handle_nr++;
-		n->refs++;
-		rc = 0;
-	}
+	if (n->opened == NULL)
+		n->opened = opened_create(n);
+	is_open = n->opened != NULL;
+	if (is_open)
+		node_reopen_locked(n);
 	node_unlock(n);
-	return rc;
+	return is_open ? 0 : ENOMEM;
 }
 
 void
@@ -541,7 +522,7 @@ node_close(struct node *n)
 	if (o != NULL)
 		n->opened = NULL;
 	node_unlock(n);
-	opened_free(o);
+	opened_destroy(o);
 	node_forget(n, 1);
 }
 

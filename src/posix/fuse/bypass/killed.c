@@ -339,8 +339,7 @@ cut_create_locked(struct node *n)
 		c->node = n;
 		c->segments = segments;
 		c->off = c->result.cell = UINT64_MAX;
-		n->opened->handle_nr++;
-		n->refs++;
+		node_reopen_locked(n);
 		n->opened->bypass.cutting = true;
 		bypass_locks_changed_locked(n);
 		return c;

@@ -486,12 +486,9 @@ range_send(struct node *n, struct flush like, struct notice_wait wait)
 	flush->id = node_id(n);
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
-	n->opened->drop_nr++;
+	size_notification_begin(n);
 	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait);
-	n->opened->overtaken = true;
-	n->opened->notified_ns = dfuse_now_ns();
-	size_note_notified(n);
-	n->opened->drop_nr--;
+	size_notification_end(n);
 	d->range_waiter_nr -= async;
 	return sent                                                                  ? 0
 	       : wait.stops != NULL && !serve_ending(d) && dfuse_now_ns() < until_ns ? EAGAIN

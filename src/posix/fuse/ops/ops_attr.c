@@ -143,10 +143,8 @@ node_attrs_drop(struct node *n)
 {
 	node_lock(n);
 	n->echo = false;
-	if (n->opened != NULL) {
-		n->opened->overtaken = true;
-		n->opened->notified_ns = dfuse_now_ns();
-	}
+	if (n->opened != NULL)
+		size_note_overtaken(n->opened);
 	node_unlock(n);
 	fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
 	size_note_notified(n);
@@ -334,7 +332,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 			state.size = n->size.newest; /* its array may have been freed */
 	}
 	if (rc == 0 && h != NULL && state.size > n->size.newest)
-		n->opened->appended_ns = request_began_ns();
+		mapping_note_longer(n);
 	if (rc == 0)
 		is_lowered = size_lower(n, &state, h != NULL);
 	if (rc == 0)

@@ -76,7 +76,7 @@ handle_link(struct handle *h)
 	struct node *n = h->node;
 
 	node_lock(n);
-	h->conflict_nr = n->opened->conflict_nr;
+	conflicts_forget_locked(h);
 	list_push_back(&n->opened->handles, &h->link);
 	handle_count_locked(h, 1);
 	node_unlock(n);
@@ -94,10 +94,8 @@ handle_unlink(struct handle *h)
 	list_del(&h->link);
 	handle_count_locked(h, -1);
 	mapping_track_locked(h->node, false);
-	if (list_empty(&o->handles)) {
-		ahead = o->ahead;
-		o->ahead = NULL;
-	}
+	if (list_empty(&o->handles))
+		ahead = ahead_detach_locked(o);
 	node_unlock(h->node);
 	dfs_ahead_destroy(ahead);
 }
@@ -206,7 +204,7 @@ handle_release(struct handle *h)
 	bypass_killed_finish(h, true);
 	write_chains_close(h, true);
 	locks_drop(h, NULL);
-	dfs_ahead_leave(__atomic_load_n(&n->opened->ahead, __ATOMIC_ACQUIRE), h, h->obj);
+	ahead_leave(h);
 	bypass_writes_note(n);
 	node_lock(n);
 	record_free(fh_record(h->fh));
@@ -448,9 +446,7 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 	dfs_obj_known(h->obj, &known);
 	return (in->read_flags & FUSE_READ_LOCKOWNER) == 0 && (in->flags & O_DIRECT) == 0 &&
 	       h->node->vol->cache.coherent &&
-	       ((h->node->opened->mapper_nr == 0 &&
-		 known.sure_ns >= MAX(h->node->vol->d->mappings.locked_ns,
-				      h->node->opened->coherence.changed_ns)) ||
+	       ((h->node->opened->mapper_nr == 0 && known.sure_ns >= mapping_changed_ns(h->node)) ||
 		dfs_data_trust(h->obj, &(struct dfs_trust){0})) &&
 	       dfs_read_known(h->obj, buf, size, off, UINT64_MAX, ret_size);
 }

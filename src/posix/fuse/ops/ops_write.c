@@ -94,10 +94,7 @@ answer(struct write_request *w, int rc)
 static void
 pages_failed(struct node *n, int rc)
 {
-	node_lock(n);
-	n->opened->page_error = rc;
-	n->opened->page_error_nr += !request_admission()->only_lost;
-	node_unlock(n);
+	flush_note_error(n, rc, !request_admission()->only_lost);
 	pages_distrust(n);
 	node_attrs_drop(n);
 }

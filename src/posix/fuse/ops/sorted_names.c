@@ -11,13 +11,22 @@ static constexpr size_t TRIM_BYTES = 1 << 20;
 
 static _Atomic size_t copies_bytes;
 
+/* An open directory knows the newest copy that is in use. */
+struct mechanism sorted_names_mechanism = {.bytes = sizeof(struct sorted_names *)};
+
+static struct sorted_names **
+newest_of(const struct opened *o)
+{
+	return mechanism_state(o, &sorted_names_mechanism);
+}
+
 static struct sorted_names *
 current_get(struct node *dir)
 {
 	struct sorted_names *names;
 
 	node_lock(dir);
-	names = dir->opened->sorted_names;
+	names = *newest_of(dir->opened);
 	if (names != NULL && dfs_listing_is_current(names->listing, dir->obj))
 		names->user_nr++;
 	else
@@ -38,7 +47,7 @@ copy_install(struct node *dir, struct dfs_listing *listing, uint64_t asked_ns)
 	*names = (struct sorted_names){.listing = listing, .asked_ns = asked_ns, .user_nr = 1};
 	copies_bytes += malloc_usable_size(listing);
 	node_lock(dir);
-	dir->opened->sorted_names = names;
+	*newest_of(dir->opened) = names;
 	node_unlock(dir);
 	return names;
 }
@@ -72,8 +81,8 @@ sorted_names_put(struct node *dir, struct sorted_names *names)
 		return;
 	node_lock(dir);
 	is_last = --names->user_nr == 0;
-	if (is_last && dir->opened->sorted_names == names)
-		dir->opened->sorted_names = NULL;
+	if (is_last && *newest_of(dir->opened) == names)
+		*newest_of(dir->opened) = NULL;
 	node_unlock(dir);
 	if (!is_last)
 		return;

@@ -22,6 +22,19 @@ static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 				     .wake = job_wake,
 				     .insist = request_insist};
 
+struct windows {
+	struct dfs_ahead *ahead; /* it ends with the last handle */
+	uint64_t emptied_ns;     /* when ahead_drop() was last called */
+};
+
+struct mechanism ahead_mechanism = {.bytes = sizeof(struct windows)};
+
+static struct windows *
+windows_of(const struct opened *o)
+{
+	return mechanism_state(o, &ahead_mechanism);
+}
+
 /* Nobody drops what a direct descriptor has fetched, and no page that a mapping may store can be
  * older than its delegation. A delegation has to vouch for their windows. */
 static bool
@@ -34,15 +47,32 @@ void
 ahead_drop(struct node *n)
 {
 	node_lock(n);
-	n->opened->emptied_ns = dfuse_now_ns();
+	windows_of(n->opened)->emptied_ns = dfuse_now_ns();
 	node_unlock(n);
+}
+
+void
+ahead_leave(struct handle *h)
+{
+	dfs_ahead_leave(__atomic_load_n(&windows_of(h->node->opened)->ahead, __ATOMIC_ACQUIRE), h,
+			h->obj);
+}
+
+struct dfs_ahead *
+ahead_detach_locked(struct opened *o)
+{
+	struct windows *w = windows_of(o);
+	struct dfs_ahead *ahead = w->ahead;
+
+	w->ahead = NULL;
+	return ahead;
 }
 
 /* The first part of the version. */
 static uint64_t
 outdated_ns_locked(const struct node *n)
 {
-	return MAX(n->changed_ns, n->opened->emptied_ns);
+	return MAX(n->changed_ns, windows_of(n->opened)->emptied_ns);
 }
 
 static bool
@@ -109,7 +139,7 @@ ahead_read(fuse_req_t req, struct handle *h, struct page_io *read)
 	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages || read_may_be_mapped(h))
 		return false;
 	if (!node_allows(h, &rd, needs_delegation(h, read)) ||
-	    !dfs_ahead_note(&host, &n->opened->ahead, &rd) ||
+	    !dfs_ahead_note(&host, &windows_of(n->opened)->ahead, &rd) ||
 	    !others_allow(h, &rd, needs_delegation(h, read)) || !dfs_ahead_get(&rd))
 		return false;
 	node_lock(n);

@@ -32,25 +32,108 @@ enum {
 	AT_ONCE = 16,
 };
 
-void
-mappings_init(struct mappings *all)
+struct coherence {
+	struct node *node;
+	struct dfs_watch watch;
+	_Atomic bool filled;    /* the kernel may have valid pages */
+	_Atomic bool tracked;   /* it has a watch, or is in a list of unchecked files */
+	_Atomic bool covered;   /* the watch has seen every change since its pages were right */
+	_Atomic bool writable;  /* it is in that list of the mount */
+	_Atomic bool listed;    /* it may be in one of the other lists */
+	_Atomic bool synced;    /* a program has called fsync() since its pages were dropped */
+	_Atomic bool contended; /* another node has changed the small file under its pages */
+	_Atomic uint64_t changed_ns;  /* the data of a small file is good only if it is newer */
+	_Atomic uint64_t appended_ns; /* when a read() last found it longer */
+	/* Under the lock of the mount's mappings: */
+	struct list of_unchecked, of_writable;
+	_Atomic uint32_t doubt_nr;
+	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
+	_Atomic uint32_t futile_nr;
+	/* Under the node's lock: */
+	bool covering;                  /* the first load is getting the watch */
+	off_t written_off, written_end; /* by writebacks since the last fsync() */
+};
+
+struct mappings {
+	pthread_mutex_t lock;
+	struct list unchecked;      /* no delegation vouches for their pages */
+	struct list until_locked;   /* only a lock checks them */
+	struct list writable;       /* they may have dirty pages */
+	uint32_t drop_nr;           /* jobs for which the release of a delegation waits */
+	_Atomic bool is_probing;    /* a job finds out when delegations are to be had again */
+	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
+};
+
+static void
+coherence_init(void *state, struct node *n)
 {
-	all->lock = BRIEF_LOCK;
+	struct coherence *m = state;
+
+	m->node = n;
+	m->filled = n->paged;
+	list_init(&m->of_unchecked);
+	list_init(&m->of_writable);
+}
+
+struct mechanism coherence_mechanism = {.bytes = sizeof(struct coherence), .init = coherence_init};
+
+static struct coherence *
+coherence_of(const struct opened *o)
+{
+	return mechanism_state(o, &coherence_mechanism);
+}
+
+int
+mappings_init(struct dfuse *d)
+{
+	struct mappings *all = d->mappings = malloc(sizeof(*all));
+
+	if (all == NULL)
+		return ENOMEM;
+	*all = (struct mappings){.lock = BRIEF_LOCK};
 	list_init(&all->unchecked);
 	list_init(&all->until_locked);
 	list_init(&all->writable);
+	return 0;
+}
+
+/* --- for the other mechanisms --- */
+
+bool
+mapping_has_pages(const struct opened *o)
+{
+	return coherence_of(o)->filled;
+}
+
+bool
+mapping_is_writable(const struct opened *o)
+{
+	return coherence_of(o)->writable;
+}
+
+struct dfs_watch *
+mapping_watch(const struct opened *o)
+{
+	return &coherence_of(o)->watch;
 }
 
 void
-mapping_init(struct coherence *m, struct node *n)
+mapping_note_longer(struct node *n)
 {
-	m->node = n;
-	m->filled = n->paged;
-	m->flush_fd = -1;
-	list_init(&m->of_unchecked);
-	list_init(&m->tells);
-	list_init(&m->followed);
-	list_init(&m->of_writable);
+	coherence_of(n->opened)->appended_ns = request_began_ns();
+}
+
+void
+mapping_note_change(struct node *n)
+{
+	coherence_of(n->opened)->changed_ns = dfuse_now_ns();
+	ahead_drop(n);
+}
+
+uint64_t
+mapping_changed_ns(const struct node *n)
+{
+	return MAX(n->vol->d->mappings->locked_ns, coherence_of(n->opened)->changed_ns);
 }
 
 /* --- tracking --- */
@@ -58,8 +141,8 @@ mapping_init(struct coherence *m, struct node *n)
 static struct mappings *
 mappings_lock(const struct node *n)
 {
-	pthread_mutex_lock(&n->vol->d->mappings.lock);
-	return &n->vol->d->mappings;
+	pthread_mutex_lock(&n->vol->d->mappings->lock);
+	return n->vol->d->mappings;
 }
 
 static void
@@ -142,10 +225,10 @@ void
 mapping_track_locked(struct node *n, bool again)
 {
 	struct opened *o = n->opened;
-	struct coherence *m = &o->coherence;
+	struct coherence *m = coherence_of(o);
 	const bool writable = n->paged && o->mapper_nr > 0;
 	const bool may_be_mapped =
-	    m->filled || dfuse_now_ns() < n->vol->d->mappings.locked_ns + LOCKING_S * SECOND_NS;
+	    m->filled || dfuse_now_ns() < n->vol->d->mappings->locked_ns + LOCKING_S * SECOND_NS;
 	const bool tracked = writable || (may_be_mapped && o->reader_nr > 0 && is_coherent(n->vol));
 	const uint32_t doubt_nr = m->doubt_nr;
 
@@ -173,6 +256,22 @@ mapping_track_locked(struct node *n, bool again)
 		doubt(m);
 }
 
+void
+mapping_fill_locked(struct node *n)
+{
+	coherence_of(n->opened)->filled = true;
+	interest_begin_locked(n);
+	mapping_track_locked(n, true);
+}
+
+void
+mapping_distrust_locked(struct node *n)
+{
+	if (n->opened->mapper_nr == 0)
+		coherence_of(n->opened)->covered = false;
+	mapping_track_locked(n, true);
+}
+
 /* --- loads --- */
 
 /* Let pages that are loaded from now on outlast the lack of a delegation. The generation that this
@@ -192,7 +291,7 @@ version_fix(struct node *n, struct dfs_known *known)
 static bool
 is_following(const struct node *n, const struct dfs_known *known)
 {
-	return dfuse_now_ns() < n->opened->appended_ns + FOLLOWING_S * SECOND_NS &&
+	return dfuse_now_ns() < coherence_of(n->opened)->appended_ns + FOLLOWING_S * SECOND_NS &&
 	       n->size.newest / FEW_CHUNKS > known->e.chunk_size;
 }
 
@@ -249,7 +348,7 @@ static void
 cover_first(struct node *n)
 {
 	enum { ATTEMPT_NR = 8 };
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 
 	/* The writebacks of two nodes would wait for each other's entry. */
 	if (m->contended && n->opened->mapper_nr > 0 && obj_has_flag(n->obj, E_SMALL))
@@ -268,8 +367,7 @@ cover_first(struct node *n)
 		is_vouched_for = is_watched && is_vouched_for_locked(n);
 		node_unlock(n);
 		if (is_watched && !is_vouched_for) {
-			m->changed_ns = dfuse_now_ns();
-			ahead_drop(n);
+			mapping_note_change(n);
 			size_follow(n, true);
 		}
 		node_lock(n);
@@ -282,9 +380,9 @@ cover_first(struct node *n)
 void
 mapping_cover(struct node *n, struct page_io *load)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 
-	m->told_nr = 0;
+	told_note_load(n->opened);
 	node_lock(n);
 	while (m->covering) {
 		load->waits = true;
@@ -293,9 +391,8 @@ mapping_cover(struct node *n, struct page_io *load)
 			request_insist();
 		node_lock(n);
 	}
-	if (!atomic_exchange(&m->filled, true)) {
-		interest_begin_locked(n);
-		mapping_track_locked(n, true);
+	if (!m->filled) {
+		mapping_fill_locked(n);
 		load->waits = m->covering = m->tracked && !m->covered && others_may_write(n->vol);
 	}
 	if (m->covering) {
@@ -315,7 +412,7 @@ mapping_cover(struct node *n, struct page_io *load)
 int
 pages_discard(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	uint32_t io_nr;
 	int rc;
 
@@ -328,7 +425,7 @@ pages_discard(struct node *n)
 	pages_distrust(n);
 	rc = pages_drop_range(n, 0, UINT64_MAX);
 	node_lock(n);
-	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr && list_empty(&n->opened->page_ios))
+	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr && list_empty(page_ios(n->opened)))
 		n->paged = false;
 	if (rc != 0) {
 		m->filled = true;
@@ -342,7 +439,7 @@ pages_discard(struct node *n)
 void
 mapping_written_locked(struct node *n, off_t off, size_t len)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 
 	m->written_off = m->written_end != 0 ? MIN(m->written_off, off) : off;
 	m->written_end = MAX(m->written_end, off + (off_t)len);
@@ -352,7 +449,7 @@ mapping_written_locked(struct node *n, off_t off, size_t len)
 int
 mapping_synced(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	off_t off, end;
 
 	node_lock(n);
@@ -371,7 +468,7 @@ mapping_synced(struct node *n)
 static bool
 may_drop(const struct opened *o)
 {
-	return o->mapper_nr == 0 || o->coherence.synced;
+	return o->mapper_nr == 0 || coherence_of(o)->synced;
 }
 
 /* Compare the pages with the file. Returns whether they are current afterwards. Pages without
@@ -412,7 +509,7 @@ pages_compare(struct node *n, bool for_lock, bool is_watched)
 static void
 check(struct node *n, bool for_lock)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	struct mappings *all;
 	uint32_t doubt_nr;
 	bool watched, current;
@@ -449,7 +546,7 @@ check(struct node *n, bool for_lock)
 static bool
 check_is_put_off(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	struct mappings *all;
 	bool is_put_off;
 
@@ -473,7 +570,7 @@ static bool
 checks_are_futile(struct node *n)
 {
 	return (n->vol->dfs->delegs == NULL || obj_has_flag(n->obj, E_HANDED_OUT)) &&
-	       n->opened->mapper_nr == 0 && ++n->opened->coherence.futile_nr % FUTILE_MAX == 0;
+	       n->opened->mapper_nr == 0 && ++coherence_of(n->opened)->futile_nr % FUTILE_MAX == 0;
 }
 
 static void
@@ -494,7 +591,7 @@ check_job(void *arg)
 void
 mapping_open(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	bool is_unchecked;
 
 	node_lock(n);
@@ -513,7 +610,7 @@ mapping_open(struct node *n)
 bool
 mapping_watch_pages(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	uint32_t doubt_nr;
 	bool has_moved;
 
@@ -552,7 +649,7 @@ is_awaited(const struct ending *e)
 static bool
 watch_continue(struct node *n, uint64_t until_ns)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	uint32_t doubt_nr;
 
 	if (until_ns == 0 || !dfs_watch_obtain(n->obj, &m->watch, true))
@@ -571,13 +668,13 @@ watch_continue(struct node *n, uint64_t until_ns)
 static void
 delegations_probe(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct coherence *m = coherence_of(n->opened);
 	struct dfuse *d = n->vol->d;
 	bool has_one = false;
 	struct list *pos;
 
 	if (m->covered || !dfs_watch_is_possible(n->obj) ||
-	    atomic_exchange(&d->mappings.is_probing, true))
+	    atomic_exchange(&d->mappings->is_probing, true))
 		return;
 	for (int ms = 0; ms < AGAIN_MS && !has_one && m->tracked && m->filled; ms += PROBE_MS) {
 		if (d->leaving != LEAVING_NOT || serve_ending(d) ||
@@ -585,13 +682,13 @@ delegations_probe(struct node *n)
 			break;
 		has_one = dfs_watch_obtain(n->obj, &m->watch, false);
 	}
-	pthread_mutex_lock(&d->mappings.lock);
-	d->mappings.is_probing = false;
-	list_for_each (pos, &d->mappings.unchecked) {
+	pthread_mutex_lock(&d->mappings->lock);
+	d->mappings->is_probing = false;
+	list_for_each (pos, &d->mappings->unchecked) {
 		m = list_entry(pos, struct coherence, of_unchecked);
 		m->check_ns = has_one && m->check_ns != UINT64_MAX ? 0 : m->check_ns;
 	}
-	mappings_unlock(&d->mappings);
+	mappings_unlock(d->mappings);
 	mappings_check_due(d);
 }
 
@@ -606,7 +703,7 @@ ending_run(void *arg)
 
 	free(arg);
 	if (is_open && e.is_entry_changing && e.is_changing && e.until_ns == 0)
-		n->opened->coherence.contended = true;
+		coherence_of(n->opened)->contended = true;
 	if (is_open && !watch_continue(n, e.until_ns) &&
 	    (e.is_entry_changing || (e.is_changing && may_drop(n->opened))))
 		pages_discard(n);
@@ -662,7 +759,7 @@ mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 void
 mapping_follow_locked(struct node *n)
 {
-	struct coherence *m = n->opened != NULL ? &n->opened->coherence : NULL;
+	struct coherence *m = n->opened != NULL ? coherence_of(n->opened) : NULL;
 
 	if (m == NULL || !m->tracked || daos_obj_id_is_nil(m->watch.by) ||
 	    m->watch.kind != WATCHES_ENTRY || dfs_watch_is_current(n->obj, &m->watch))
@@ -679,7 +776,7 @@ mapping_moved(struct node *n)
 	if (n->opened == NULL || !others_may_write(n->vol) || !obj_has_flag(n->obj, E_SMALL) ||
 	    node_open(n) != 0)
 		return;
-	m = &n->opened->coherence;
+	m = coherence_of(n->opened);
 	if (m->tracked && m->filled && !m->covered && !dfs_is_delaying(n->obj))
 		pages_discard(n);
 	node_close(n);
@@ -688,10 +785,10 @@ mapping_moved(struct node *n)
 void
 mappings_recalls_await(struct dfuse *d)
 {
-	pthread_mutex_lock(&d->mappings.lock);
+	pthread_mutex_lock(&d->mappings->lock);
 	for (int s = 0; s < DELEG_LEASE_MS / 1000; s++)
-		none_await_locked(&d->mappings.lock, &d->mappings.drop_nr);
-	mappings_unlock(&d->mappings);
+		none_await_locked(&d->mappings->lock, &d->mappings->drop_nr);
+	mappings_unlock(d->mappings);
 }
 
 /* --- all files --- */
@@ -703,8 +800,8 @@ mappings_check_due(struct dfuse *d)
 	uint32_t job_nr = 0;
 	struct list *pos;
 
-	pthread_mutex_lock(&d->mappings.lock);
-	list_for_each (pos, &d->mappings.unchecked) {
+	pthread_mutex_lock(&d->mappings->lock);
+	list_for_each (pos, &d->mappings->unchecked) {
 		struct coherence *m = list_entry(pos, struct coherence, of_unchecked);
 
 		if (d->leaving != LEAVING_NOT || job_nr == CHECK_JOBS_MAX)
@@ -715,7 +812,22 @@ mappings_check_due(struct dfuse *d)
 		m->check_ns = UINT64_MAX;
 		job_nr++;
 	}
-	mappings_unlock(&d->mappings);
+	mappings_unlock(d->mappings);
+}
+
+void
+mappings_collect_writable(struct dfuse *d, const struct node *except, struct node_set *set)
+{
+	const struct list *pos;
+
+	pthread_mutex_lock(&d->mappings->lock);
+	list_for_each (pos, &d->mappings->writable) {
+		struct node *n = list_entry(pos, const struct coherence, of_writable)->node;
+
+		if (n != except)
+			node_set_add(set, n);
+	}
+	mappings_unlock(d->mappings);
 }
 
 static int
@@ -763,7 +875,7 @@ mappings_refresh(struct node *n)
 	struct mappings *all;
 
 	dfuse_lock(d);
-	if (atomic_exchange(&d->mappings.locked_ns, now_ns) + LOCKING_S * SECOND_NS / 2 < now_ns)
+	if (atomic_exchange(&d->mappings->locked_ns, now_ns) + LOCKING_S * SECOND_NS / 2 < now_ns)
 		handles_visit(d, handle_track, NULL);
 	dfuse_unlock(d);
 	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)

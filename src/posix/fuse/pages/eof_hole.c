@@ -12,6 +12,14 @@
 
 #include "posix/fuse/pages/pages.h"
 
+struct mechanism eof_hole_mechanism = {.bytes = sizeof(struct deleg_range)};
+
+static struct deleg_range *
+eof_hole_of(const struct opened *o)
+{
+	return mechanism_state(o, &eof_hole_mechanism);
+}
+
 static bool
 may_be_in_write_locked(const struct opened *o)
 {
@@ -30,17 +38,20 @@ void
 eof_hole_note_locked(struct node *n, uint64_t off, uint64_t end)
 {
 	struct opened *o = n->opened;
+	struct deleg_range *hole = eof_hole_of(o);
 
 	if (o->cached_writer_nr == 0 || !may_be_in_write_locked(o))
 		return;
-	o->eof_hole_off = o->eof_hole_off < o->eof_hole_end ? MIN(o->eof_hole_off, off) : off;
-	o->eof_hole_end = MAX(o->eof_hole_end, end);
+	hole->off = hole->off < hole->end ? MIN(hole->off, off) : off;
+	hole->end = MAX(hole->end, end);
 }
 
 bool
 has_eof_hole_locked(const struct node *n)
 {
-	return n->opened->eof_hole_off < MIN(n->opened->eof_hole_end, n->size.least);
+	struct deleg_range *hole = eof_hole_of(n->opened);
+
+	return hole->off < MIN(hole->end, n->size.least);
 }
 
 /*
@@ -75,13 +86,14 @@ int
 eof_hole_drop(struct node *n, bool for_lock)
 {
 	struct opened *o = n->opened;
+	struct deleg_range *hole = eof_hole_of(o);
 	uint64_t off, end, shrunk_ns;
 	bool has_cleared;
 	int rc;
 
 	node_lock(n);
-	off = o->eof_hole_off;
-	end = MIN(o->eof_hole_end, n->size.least);
+	off = hole->off;
+	end = MIN(hole->end, n->size.least);
 	shrunk_ns = n->size.shrunk_ns;
 	has_cleared = o->cached_writer_nr == 0 || has_page_io_locked(o, PAGE_IO_CACHED);
 	node_unlock(n);
@@ -92,7 +104,7 @@ eof_hole_drop(struct node *n, bool for_lock)
 		rc = pages_evict(n, (off_t)off, (off_t)(end - off));
 	node_lock(n);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)
-		o->eof_hole_off = MAX(o->eof_hole_off, end);
+		hole->off = MAX(hole->off, end);
 	node_unlock(n);
 	return rc;
 }

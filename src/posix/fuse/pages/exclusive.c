@@ -22,6 +22,35 @@ enum {
 	EXCLUSIVE_PAGES_MAX = 64, /* of one node */
 };
 
+/* Under the node's lock. */
+struct exclusive {
+	struct range_set *stored;     /* the pages that the node has made exclusive; may be NULL */
+	struct deleg_range span;      /* of the exclusive pages that it has heard of */
+	struct deleg_range announced; /* by itself, and surely exclusive since then */
+	bool has_rivals;              /* other nodes may have some */
+	struct deleg_range shared;    /* has none, as far as the node has heard */
+	uint64_t heard_number, taken_number; /* of the last event in the span, and take */
+	uint32_t taking_nr;                  /* loads that wait for other nodes */
+	uint64_t ahead_end;                  /* of the last read-ahead */
+	struct deleg_range loaded;           /* by the last load, at loaded_ns */
+	uint64_t loaded_ns;
+	uint32_t unused_nr; /* loads in a row whose pages have gone without a store */
+};
+
+static void
+exclusive_fini(void *state)
+{
+	free(((struct exclusive *)state)->stored);
+}
+
+struct mechanism exclusive_mechanism = {.bytes = sizeof(struct exclusive), .fini = exclusive_fini};
+
+static struct exclusive *
+exclusive_of(const struct opened *o)
+{
+	return mechanism_state(o, &exclusive_mechanism);
+}
+
 static struct deleg_range
 load_range(const struct page_io *load)
 {
@@ -34,7 +63,7 @@ bool
 exclusive_admit(struct node *n, struct deleg_range range)
 {
 	const uint64_t page_bytes = getpagesize();
-	struct exclusive *x = &n->opened->coherence.exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 	struct range_set stored = {};
 	bool is_admitted;
 
@@ -54,8 +83,7 @@ exclusive_admit(struct node *n, struct deleg_range range)
 int
 exclusive_announce(struct node *n, struct deleg_range range)
 {
-	struct coherence *m = &n->opened->coherence;
-	struct exclusive *x = &m->exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 	bool is_known;
 
 	node_lock(n);
@@ -63,7 +91,7 @@ exclusive_announce(struct node *n, struct deleg_range range)
 	if (!is_known)
 		x->announced = range;
 	x->span = deleg_ranges_span(x->span, range);
-	m->watch.needs_pages = true;
+	mapping_watch(n->opened)->needs_pages = true;
 	node_unlock(n);
 	if (!mapping_watch_pages(n)) {
 		node_lock(n);
@@ -74,13 +102,25 @@ exclusive_announce(struct node *n, struct deleg_range range)
 						      : dfs_obj_tell(n->obj, PAGES_STORED, range);
 }
 
+void
+exclusive_note_truncated_locked(struct opened *o)
+{
+	exclusive_of(o)->announced = (struct deleg_range){};
+}
+
 /* --- taking --- */
+
+bool
+exclusive_is_taking_locked(const struct opened *o)
+{
+	return exclusive_of(o)->taking_nr > 0;
+}
 
 /* What the node has heard since the home has answered is newer than that answer. */
 static void
-take_note_locked(struct coherence *m, const struct dfs_take *take)
+take_note_locked(struct node *n, const struct dfs_take *take)
 {
-	struct exclusive *x = &m->exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 
 	if (take->extent.end != 0)
 		x->span = deleg_ranges_span(x->span, take->extent);
@@ -89,7 +129,7 @@ take_note_locked(struct coherence *m, const struct dfs_take *take)
 	x->has_rivals = take->is_shared && take->is_exclusive;
 	if (!take->is_exclusive && x->announced.end == 0) {
 		x->span = (struct deleg_range){};
-		m->watch.needs_pages = false;
+		mapping_watch(n->opened)->needs_pages = false;
 	}
 }
 
@@ -99,8 +139,7 @@ static int
 take_send_locked(struct node *n, struct page_io *load, struct deleg_range range, bool only_asks,
 		 struct dfs_take *ret_take)
 {
-	struct coherence *m = &n->opened->coherence;
-	struct exclusive *x = &m->exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 	int rc;
 
 	load->waits = load->takes = true;
@@ -120,7 +159,7 @@ take_send_locked(struct node *n, struct page_io *load, struct deleg_range range,
 		    range.off, ret_take->extent.end != 0 ? ret_take->extent.off : range.end};
 	if (!deleg_ranges_meet(ret_take->extent, load_range(load)))
 		ret_take->extent = (struct deleg_range){};
-	take_note_locked(m, ret_take);
+	take_note_locked(n, ret_take);
 	return 0;
 }
 
@@ -131,8 +170,7 @@ int
 exclusive_take(struct node *n, struct page_io *load)
 {
 	const struct deleg_range range = load_range(load);
-	struct coherence *m = &n->opened->coherence;
-	struct exclusive *x = &m->exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 	bool only_asks = load->size > (size_t)getpagesize(), is_stream, is_due;
 	int rc = 0;
 
@@ -140,7 +178,7 @@ exclusive_take(struct node *n, struct page_io *load)
 	is_stream = x->ahead_end != 0 && x->ahead_end == range.off;
 	if (only_asks)
 		x->ahead_end = range.end;
-	is_due = m->watch.may_be_exclusive ||
+	is_due = mapping_watch(n->opened)->may_be_exclusive ||
 		 (x->has_rivals && (range.off < x->shared.off || range.end > x->shared.end));
 	while (is_due) {
 		const struct deleg_range asked = {range.off, only_asks ? UINT64_MAX : range.end};
@@ -163,7 +201,7 @@ exclusive_take(struct node *n, struct page_io *load)
 void
 exclusive_loaded(struct node *n, const struct page_io *load)
 {
-	struct exclusive *x = &n->opened->coherence.exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 
 	node_lock(n);
 	x->loaded = load_range(load);
@@ -175,18 +213,17 @@ exclusive_loaded(struct node *n, const struct page_io *load)
 void
 exclusive_join(struct node *n, bool has_pages)
 {
-	struct coherence *m = &n->opened->coherence;
-	struct exclusive *x = &m->exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 	struct deleg_range known = {};
 	struct dfs_take take = {};
 	bool is_due;
 
 	node_lock(n);
-	is_due = m->watch.may_be_exclusive;
-	m->watch.may_be_exclusive = false;
+	is_due = mapping_watch(n->opened)->may_be_exclusive;
+	mapping_watch(n->opened)->may_be_exclusive = false;
 	if (is_due) {
 		known = n->opened->mapper_nr > 0 ? x->span : known;
-		x->has_rivals = m->watch.needs_pages = true;
+		x->has_rivals = mapping_watch(n->opened)->needs_pages = true;
 		x->heard_number = x->taken_number = 0;
 		x->shared = (struct deleg_range){};
 	}
@@ -197,7 +234,7 @@ exclusive_join(struct node *n, bool has_pages)
 	       dfs_obj_take(n->obj, (struct deleg_range){take.extent.end, UINT64_MAX}, true,
 			    &take) == 0) {
 		node_lock(n);
-		take_note_locked(m, &take);
+		take_note_locked(n, &take);
 		node_unlock(n);
 		is_due = take.extent.end != 0 &&
 			 pages_drop_range(n, take.extent.off, take.extent.end) == 0;
@@ -209,8 +246,7 @@ exclusive_join(struct node *n, bool has_pages)
 void
 exclusive_hear(struct node *n, struct deleg_range range, uint64_t number)
 {
-	struct coherence *m = &n->opened->coherence;
-	struct exclusive *x = &m->exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 
 	node_lock(n);
 	if (number % PAGES_EVENT_NR != PAGES_WRITTEN)
@@ -227,18 +263,18 @@ exclusive_hear(struct node *n, struct deleg_range range, uint64_t number)
 void
 exclusive_suspect_locked(struct node *n, uint64_t number)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct exclusive *x = exclusive_of(n->opened);
 
-	m->exclusive.has_rivals = m->watch.needs_pages = true;
-	m->exclusive.heard_number = MAX(m->exclusive.heard_number, number);
-	m->exclusive.shared = (struct deleg_range){};
+	x->has_rivals = mapping_watch(n->opened)->needs_pages = true;
+	x->heard_number = MAX(x->heard_number, number);
+	x->shared = (struct deleg_range){};
 }
 
 /* The answer to a take of this node may be right behind the news of the next one. */
 static bool
 is_in_use(struct node *n, struct deleg_range range, uint64_t began_ns)
 {
-	const struct exclusive *x = &n->opened->coherence.exclusive;
+	const struct exclusive *x = exclusive_of(n->opened);
 	const uint64_t now_ns = dfuse_now_ns();
 	const struct list *pos;
 	bool is_used;
@@ -246,7 +282,7 @@ is_in_use(struct node *n, struct deleg_range range, uint64_t began_ns)
 	node_lock(n);
 	is_used = deleg_ranges_meet(x->loaded, range) &&
 		  now_ns < x->loaded_ns + ((uint64_t)HOLD_MIN_NS << x->unused_nr);
-	list_for_each (pos, &n->opened->page_ios) {
+	list_for_each (pos, page_ios(n->opened)) {
 		const struct page_io *pio = list_entry(pos, const struct page_io, link);
 
 		is_used |= pio->kind == PAGE_IO_LOAD && deleg_ranges_meet(load_range(pio), range) &&
@@ -259,7 +295,7 @@ is_in_use(struct node *n, struct deleg_range range, uint64_t began_ns)
 bool
 exclusive_give_up(struct node *n, struct deleg_range range)
 {
-	struct exclusive *x = &n->opened->coherence.exclusive;
+	struct exclusive *x = exclusive_of(n->opened);
 	const uint64_t began_ns = dfuse_now_ns();
 	bool was_dirty;
 
@@ -271,9 +307,9 @@ exclusive_give_up(struct node *n, struct deleg_range range)
 	writebacks_await(n->vol->d);
 	node_lock(n);
 	page_ios_await_locked(n, PAGE_IO_WRITEBACK);
-	was_dirty = n->opened->written_back_ns >= began_ns;
+	was_dirty = recent_writes(n->opened)->written_back_ns >= began_ns;
 	if (deleg_ranges_meet(x->loaded, range)) {
-		x->unused_nr = n->opened->written_back_ns > x->loaded_ns
+		x->unused_nr = recent_writes(n->opened)->written_back_ns > x->loaded_ns
 				   ? 0
 				   : MIN(x->unused_nr + 1, HOLD_DOUBLINGS_MAX);
 		x->loaded = (struct deleg_range){};

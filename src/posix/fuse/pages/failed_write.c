@@ -61,16 +61,17 @@ write_event_note(const struct node *n, enum write_event event)
 static bool
 was_kernels_size(struct node *n, uint64_t size)
 {
-	const struct opened *o = n->opened;
+	const struct recent_writes *recent = recent_writes(n->opened);
 	uint64_t least;
 	bool was;
 
 	node_lock(n);
 	least = n->size.least;
-	if (o->cached_ns > MAX(n->size.shrunk_ns, o->lowered_ns) && o->lowering_nr == 0)
-		least = MAX(least, o->cached_end);
-	was = size == n->opened->raised_from || (size >= least && size <= n->size.most);
-	n->opened->raised_from = SIZE_UNKNOWN; /* the caller has the lock of the inode */
+	if (recent->cached_ns > n->size.shrunk_ns &&
+	    !was_lowered_since_locked(n->opened, recent->cached_ns))
+		least = MAX(least, recent->cached_end);
+	/* The caller has the lock of the inode, so the raise cannot matter again. */
+	was = size == raised_from_take_locked(n->opened) || (size >= least && size <= n->size.most);
 	node_unlock(n);
 	return was;
 }

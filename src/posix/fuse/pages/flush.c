@@ -25,6 +25,28 @@ struct flushing {
 	} v[];
 };
 
+/* Under the node's lock. */
+struct flushes {
+	uint32_t nr;    /* for which a thread of dfuse may open the file */
+	int fd;         /* that the thread has kept, or -1 */
+	int page_error; /* of the last mapped page that could not be written */
+	uint32_t page_error_nr;
+};
+
+static void
+flush_init(void *state, struct node *n)
+{
+	((struct flushes *)state)->fd = -1;
+}
+
+struct mechanism flush_mechanism = {.bytes = sizeof(struct flushes), .init = flush_init};
+
+static struct flushes *
+flushes_of(const struct opened *o)
+{
+	return mechanism_state(o, &flush_mechanism);
+}
+
 static bool
 awaits_close_locked(const struct opened *o)
 {
@@ -43,9 +65,9 @@ awaits_close_locked(const struct opened *o)
 static bool
 file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct flushes *all = flushes_of(n->opened);
 	char path[PATH_MAX];
-	int fd = m->flush_fd;
+	int fd = all->fd;
 
 	if (fd < 0 && alias_path(d, node_id(n), path))
 		fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -55,9 +77,9 @@ file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
 			SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
 			    SYNC_FILE_RANGE_WAIT_AFTER);
 	node_lock(n);
-	m->flush_fd = fd <= kept_fd_max && awaits_close_locked(n->opened) ? fd : -1;
+	all->fd = fd <= kept_fd_max && awaits_close_locked(n->opened) ? fd : -1;
 	node_unlock(n);
-	if (m->flush_fd < 0)
+	if (all->fd < 0)
 		close(fd);
 	return true;
 }
@@ -78,7 +100,7 @@ descriptor_close(const struct dfuse *d, void *data)
 {
 	struct node *n = *(struct node **)data;
 
-	if (n->opened->coherence.flush_fd >= 0)
+	if (flushes_of(n->opened)->fd >= 0)
 		file_flush(d, n, -1);
 }
 
@@ -90,7 +112,7 @@ flush_descriptor_end(struct handle *h)
 
 	node_lock(n);
 	h->unclosed = false;
-	closes = n->opened->coherence.flush_fd >= 0 && !awaits_close_locked(n->opened);
+	closes = flushes_of(n->opened)->fd >= 0 && !awaits_close_locked(n->opened);
 	node_unlock(n);
 	/* If the mount is ending, the thread may still use the file. */
 	if (closes && node_open(n) == 0 &&
@@ -105,7 +127,7 @@ flush_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi)
 	bool expected;
 
 	node_lock(n);
-	expected = n->opened != NULL && n->opened->flush_nr > 0;
+	expected = n->opened != NULL && flushes_of(n->opened)->nr > 0;
 	node_unlock(n);
 	if (!expected || !request_is_own())
 		return false;
@@ -118,19 +140,31 @@ flush_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi)
 	return true;
 }
 
+void
+flush_note_error(struct node *n, int rc, bool fails_unlock)
+{
+	struct flushes *all = flushes_of(n->opened);
+
+	node_lock(n);
+	all->page_error = rc;
+	all->page_error_nr += fails_unlock;
+	node_unlock(n);
+}
+
 /* A library gives a descriptor back to the kernel before it is mapped. */
 static void
 flush_begin(struct flushing *f, struct node *n)
 {
 	struct opened *o = n->opened;
+	struct flushes *all = flushes_of(o);
 	bool may_be_dirty;
 
 	node_lock(n);
 	mapping_track_locked(n, false);
-	may_be_dirty = o->coherence.writable && o->bypass.kernel_writer_nr > 0;
+	may_be_dirty = mapping_is_writable(o) && o->bypass.kernel_writer_nr > 0;
 	if (may_be_dirty)
-		f->v[f->nr++] = (struct flushed){.node = n, .error_nr = o->page_error_nr};
-	o->flush_nr += may_be_dirty;
+		f->v[f->nr++] = (struct flushed){.node = n, .error_nr = all->page_error_nr};
+	all->nr += may_be_dirty;
 	node_unlock(n);
 	if (!may_be_dirty)
 		node_close(n);
@@ -143,9 +177,9 @@ flush_end(const struct flushed *file)
 	int rc = (file->reached ? 0 : pages_evict(n, 0, 0)) ?: writeback_tells_await(n);
 
 	node_lock(n);
-	n->opened->flush_nr--;
-	if (rc == 0 && n->opened->page_error_nr != file->error_nr)
-		rc = n->opened->page_error;
+	flushes_of(n->opened)->nr--;
+	if (rc == 0 && flushes_of(n->opened)->page_error_nr != file->error_nr)
+		rc = flushes_of(n->opened)->page_error;
 	node_unlock(n);
 	node_close(n);
 	return rc;
@@ -187,13 +221,8 @@ int
 mappings_flush(struct dfuse *d, const struct node *except)
 {
 	struct node_set set = {0};
-	struct list *pos;
 
-	pthread_mutex_lock(&d->mappings.lock);
-	list_for_each (pos, &d->mappings.writable)
-		if (list_entry(pos, struct coherence, of_writable)->node != except)
-			node_set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
-	pthread_mutex_unlock(&d->mappings.lock);
+	mappings_collect_writable(d, except, &set);
 	return set_flush(d, set);
 }
 

@@ -9,30 +9,52 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/range_set.h"
 
+/* Under the node's lock. */
+struct holes {
+	struct range_set *mappable; /* may be NULL */
+};
+
+static void
+holes_fini(void *state)
+{
+	free(((struct holes *)state)->mappable);
+}
+
+struct mechanism holes_mechanism = {.bytes = sizeof(struct holes), .fini = holes_fini};
+
+static struct holes *
+holes_of(const struct opened *o)
+{
+	return mechanism_state(o, &holes_mechanism);
+}
+
 /* Without a set, the pages of an earlier open may be anywhere. */
 static struct range_set
 mappable_get_locked(const struct node *n)
 {
-	if (n->opened->mappable != NULL)
-		return *n->opened->mappable;
+	struct holes *holes = holes_of(n->opened);
+
+	if (holes->mappable != NULL)
+		return *holes->mappable;
 	return (struct range_set){.nr = n->has_mappable, .v = {RANGE_ALL}};
 }
 
 void
 holes_note_load(struct node *n, const struct page_io *load)
 {
-	struct opened *o = n->opened;
+	struct holes *holes = holes_of(n->opened);
 	struct range_set *set;
 
 	if (!load->recorded)
 		return;
 	node_lock(n);
-	if (o->mappable == NULL && (set = malloc(sizeof(*set))) != NULL) {
+	if (holes->mappable == NULL && (set = malloc(sizeof(*set))) != NULL) {
 		*set = mappable_get_locked(n);
-		o->mappable = set;
+		holes->mappable = set;
 	}
-	if (o->mappable != NULL)
-		range_set_add(o->mappable, (struct deleg_range){load->off, load->off + load->size});
+	if (holes->mappable != NULL)
+		range_set_add(holes->mappable,
+			      (struct deleg_range){load->off, load->off + load->size});
 	n->has_mappable = true;
 	node_unlock(n);
 }
@@ -40,9 +62,11 @@ holes_note_load(struct node *n, const struct page_io *load)
 void
 holes_forget_locked(struct node *n)
 {
+	struct holes *holes = holes_of(n->opened);
+
 	n->has_mappable = false;
-	if (n->opened->mappable != NULL)
-		n->opened->mappable->nr = 0;
+	if (holes->mappable != NULL)
+		holes->mappable->nr = 0;
 }
 
 bool

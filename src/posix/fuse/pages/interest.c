@@ -17,10 +17,24 @@ struct interest {
 	bool is_narrowing;   /* a job runs narrow() */
 };
 
+static void
+interest_fini(void *state)
+{
+	free(*(struct interest **)state);
+}
+
+struct mechanism interest_mechanism = {.bytes = sizeof(struct interest *), .fini = interest_fini};
+
+static struct interest **
+interest_of(const struct opened *o)
+{
+	return mechanism_state(o, &interest_mechanism);
+}
+
 static struct interest *
 interest_get_locked(struct node *n)
 {
-	struct interest **in = &n->opened->coherence.interest;
+	struct interest **in = interest_of(n->opened);
 
 	if (*in == NULL && (*in = malloc(sizeof(**in))) != NULL)
 		**in = (struct interest){.paged = {.nr = 1, .v = {RANGE_ALL}}, .version = 1};
@@ -48,8 +62,8 @@ add_locked(struct interest *in, struct deleg_range range)
 void
 interest_lose_locked(struct node *n)
 {
-	if (n->opened->coherence.interest != NULL)
-		add_locked(n->opened->coherence.interest, RANGE_ALL);
+	if (*interest_of(n->opened) != NULL)
+		add_locked(*interest_of(n->opened), RANGE_ALL);
 }
 
 /* The lock is released meanwhile. The node has not heard whether the new ranges have exclusive
@@ -70,8 +84,7 @@ name_locked(struct node *n, struct interest *in)
 	list.v[list.nr++] = deleg_ref_of_range((struct deleg_range){in->least_size, UINT64_MAX});
 	node_unlock(n);
 	rc = dfs_ranges_send(n->obj, turn, &list, &answer);
-	n->opened->coherence.changed_ns = dfuse_now_ns();
-	ahead_drop(n);
+	mapping_note_change(n);
 	node_lock(n);
 	if (rc != 0)
 		return rc;
@@ -155,7 +168,7 @@ static void
 narrow(void *arg)
 {
 	struct node *n = arg;
-	struct interest *in = n->opened->coherence.interest;
+	struct interest *in = *interest_of(n->opened);
 	daos_size_t size;
 	uint32_t cut_nr;
 	int rc;
@@ -165,7 +178,7 @@ narrow(void *arg)
 	node_unlock(n);
 	rc = dfs_obj_size(n->obj, &size);
 	node_lock(n);
-	if (rc == 0 && cut_nr == in->cut_nr && n->opened->coherence.filled) {
+	if (rc == 0 && cut_nr == in->cut_nr && mapping_has_pages(n->opened)) {
 		in->least_size = MIN(size, n->size.least);
 		(void)name_locked(n, in);
 	}
@@ -181,14 +194,13 @@ interest_hear(struct node *n, struct deleg_range range)
 	bool is_elsewhere;
 
 	node_lock(n);
-	in = n->opened->coherence.interest;
+	in = *interest_of(n->opened);
 	is_elsewhere = in != NULL && !range_set_meets(&in->paged, range);
 	if (is_elsewhere && range.end <= n->size.least && !in->is_narrowing &&
-	    n->opened->coherence.filled && dfs_ranges_are_possible(n->obj) &&
+	    mapping_has_pages(n->opened) && dfs_ranges_are_possible(n->obj) &&
 	    job_start(narrow, n) == 0) {
 		in->is_narrowing = true;
-		n->opened->handle_nr++;
-		n->refs++;
+		node_reopen_locked(n);
 	}
 	node_unlock(n);
 	return is_elsewhere;
@@ -201,7 +213,7 @@ interest_bytes(struct node *n)
 	uint64_t bytes;
 
 	node_lock(n);
-	in = n->opened->coherence.interest;
+	in = *interest_of(n->opened);
 	bytes = in != NULL ? range_set_bytes(&in->paged) : UINT64_MAX;
 	node_unlock(n);
 	return bytes;

@@ -41,12 +41,39 @@ struct probe {
 
 /* One stat() that asks dfuse. */
 struct lowering {
-	struct list link; /* in lowerings of struct opened */
+	struct list link; /* in struct lowerings */
 	_Atomic pid_t runner;
 	struct node *node;
 	struct probe probe;
 	bool *done; /* of the request that waits for it, on the same thread; NULL: none does */
 };
+
+/* Under the node's lock. */
+struct lowerings {
+	uint32_t nr; /* jobs that are lowering the kernel's size */
+	struct list threads;
+	uint32_t starved_nr; /* loads that wait for that, and for which direct writes wait */
+	uint64_t target;
+	uint64_t dropped_end; /* a size whose last page was dropped since the file shrank, or 0 */
+	bool unreached;       /* the last attempt has found no path to the file */
+	pid_t reader;         /* the last thread that has asked for the size through a descriptor */
+	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size, and when */
+	_Atomic uint64_t lowered_ns;
+};
+
+static void
+lower_init(void *state, struct node *n)
+{
+	list_init(&((struct lowerings *)state)->threads);
+}
+
+struct mechanism lower_mechanism = {.bytes = sizeof(struct lowerings), .init = lower_init};
+
+static struct lowerings *
+lowerings_of(const struct opened *o)
+{
+	return mechanism_state(o, &lower_mechanism);
+}
 
 static bool
 path_stat(const struct dfuse *d, struct probe *p, const char *path, int flags)
@@ -210,17 +237,21 @@ probe_run(struct node *n, struct probe *p)
 static void
 lowering_begin_locked(struct node *n)
 {
-	if (n->opened->lowering_nr++ == 0)
-		n->opened->lower_to = n->size.newest;
+	struct lowerings *all = lowerings_of(n->opened);
+
+	if (all->nr++ == 0)
+		all->target = n->size.newest;
 }
 
 static void
 lowering_end(struct node *n)
 {
+	struct lowerings *all = lowerings_of(n->opened);
+
 	node_lock(n);
-	n->opened->lowering_nr--;
+	all->nr--;
 	node_unlock(n);
-	job_wake(&n->opened->lowering_nr);
+	job_wake(&all->nr);
 }
 
 static void
@@ -249,7 +280,7 @@ lowering_run(void *arg)
 	node_unlock(l->node);
 	if (l->done != NULL) {
 		*l->done = true;
-		job_wake(&l->node->opened->lowered_ns);
+		job_wake(&lowerings_of(l->node->opened)->lowered_ns);
 	}
 	lowering_end(l->node);
 	node_close(l->node);
@@ -262,11 +293,54 @@ has_running_lowerer_locked(const struct node *n)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &n->opened->lowerings)
+	list_for_each (pos, &lowerings_of(n->opened)->threads)
 		if (own_thread_may_run(n->vol->d,
 				       list_entry(pos, const struct lowering, link)->runner))
 			return true;
 	return false;
+}
+
+bool
+is_lowering_locked(const struct opened *o)
+{
+	return lowerings_of(o)->nr > 0;
+}
+
+bool
+was_lowered_since_locked(const struct opened *o, uint64_t ns)
+{
+	struct lowerings *all = lowerings_of(o);
+
+	return all->nr > 0 || all->lowered_ns >= ns;
+}
+
+void
+lowering_note_shrunk_locked(struct opened *o, uint64_t size)
+{
+	struct lowerings *all = lowerings_of(o);
+
+	all->target = MIN(all->target, size);
+	all->dropped_end = 0;
+}
+
+void
+lowering_note_grown_locked(struct opened *o, uint64_t size)
+{
+	struct lowerings *all = lowerings_of(o);
+
+	all->target = MAX(all->target, size);
+}
+
+void
+lowerings_outlast_locked(struct node *n)
+{
+	none_await_locked(&n->lock, &lowerings_of(n->opened)->nr);
+}
+
+void
+starved_loads_await_locked(struct node *n)
+{
+	none_await_locked(&n->lock, &lowerings_of(n->opened)->starved_nr);
 }
 
 int
@@ -276,7 +350,7 @@ lowerings_await_locked(struct node *n)
 
 	while (rc == 0 && has_running_lowerer_locked(n)) {
 		node_unlock(n);
-		rc = job_wait(&n->opened->lowering_nr, 10 * MS_NS);
+		rc = job_wait(&lowerings_of(n->opened)->nr, 10 * MS_NS);
 		node_lock(n);
 	}
 	return rc;
@@ -301,12 +375,13 @@ lower_once(struct node *n, const struct probe *p)
 	node_open(n);
 	node_lock(n);
 	lowering_begin_locked(n);
-	list_push_back(&o->lowerings, &l->link);
+	list_push_back(&lowerings_of(o)->threads, &l->link);
 	node_unlock(n);
-	for (uint64_t i = 1; rc == 0 && !done && o->lowered_ns < began_ns; i++)
-		rc = i < POLL_NR ? job_wait(&o->lowered_ns, i * POLL_NS) : EBUSY;
-	for (uint64_t i = 1; rc == 0 && !done && own_thread_may_run(n->vol->d, o->lowerer); i++)
-		rc = i < POLL_NR ? job_wait(&o->lowered_ns, i * POLL_NS) : EBUSY;
+	for (uint64_t i = 1; rc == 0 && !done && lowerings_of(o)->lowered_ns < began_ns; i++)
+		rc = i < POLL_NR ? job_wait(&lowerings_of(o)->lowered_ns, i * POLL_NS) : EBUSY;
+	for (uint64_t i = 1;
+	     rc == 0 && !done && own_thread_may_run(n->vol->d, lowerings_of(o)->lowerer); i++)
+		rc = i < POLL_NR ? job_wait(&lowerings_of(o)->lowered_ns, i * POLL_NS) : EBUSY;
 	if (!done)
 		l->done = NULL;
 	return rc == 0;
@@ -315,7 +390,7 @@ lower_once(struct node *n, const struct probe *p)
 static uint64_t
 target_locked(const struct node *n)
 {
-	return MIN(n->size.newest, n->opened->lower_to);
+	return MIN(n->size.newest, lowerings_of(n->opened)->target);
 }
 
 /*
@@ -327,15 +402,16 @@ static bool
 end_may_be_in_use_locked(const struct node *n, uint64_t size)
 {
 	const struct opened *o = n->opened;
+	const struct lowerings *all = lowerings_of(o);
 	const struct list *pos;
 
-	list_for_each (pos, &o->page_ios) {
+	list_for_each (pos, page_ios(o)) {
 		const struct page_io *load = list_entry(pos, const struct page_io, link);
 
 		if (load->lowers && size - load->off < load->size)
 			return false;
 	}
-	return n->paged && size % getpagesize() != 0 && size != o->dropped_end;
+	return n->paged && size % getpagesize() != 0 && size != all->dropped_end;
 }
 
 /* Drop len bytes from the new end on, or all with 0. The lock is released meanwhile. */
@@ -349,7 +425,7 @@ end_drop_locked(struct node *n, off_t len)
 	rc = notify_range(n, (off_t)size, len);
 	node_lock(n);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)
-		n->opened->dropped_end = size;
+		lowerings_of(n->opened)->dropped_end = size;
 	return rc;
 }
 
@@ -362,7 +438,7 @@ size_lower_answer(fuse_req_t req, struct node *n)
 	bool lowers;
 
 	node_lock(n);
-	lowers = n->opened != NULL && n->opened->lowering_nr > 0;
+	lowers = n->opened != NULL && lowerings_of(n->opened)->nr > 0;
 	node_unlock(n);
 	if (!lowers || !request_is_own() || node_open(n) != 0)
 		return false;
@@ -380,48 +456,20 @@ size_lower_answer(fuse_req_t req, struct node *n)
 		fuse_reply_attr(req, &st, 0);
 	else
 		fuse_reply_err(req, EAGAIN);
-	n->opened->lowerer = request_tid();
-	n->opened->lowered_ns = dfuse_now_ns();
-	job_wake(&n->opened->lowered_ns);
+	lowerings_of(n->opened)->lowerer = request_tid();
+	lowerings_of(n->opened)->lowered_ns = dfuse_now_ns();
+	job_wake(&lowerings_of(n->opened)->lowered_ns);
 	node_close(n);
 	return true;
 }
 
-/* A successor knows no size yet. What both the file and the kernel have must stay. */
 static void
 size_inherit(struct node *n, const struct probe *p, uint64_t size)
 {
-	struct kernel_size *s = &n->size;
-
 	node_lock(n);
-	if (s->most == SIZE_UNKNOWN) {
-		s->newest = MAX(s->newest, MIN(p->size, size));
-		n->opened->lower_to = s->newest;
-		n->opened->shrunk |= p->size > s->newest;
-		s->unchecked |= p->size > s->newest;
-	}
+	if (size_inherit_locked(n, p->size, size))
+		lowerings_of(n->opened)->target = n->size.newest;
 	node_unlock(n);
-}
-
-/* The answer to a write may bring the old size back. */
-static bool
-has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
-{
-	struct kernel_size *s = &n->size;
-	bool followed;
-
-	node_lock(n);
-	followed = p->size <= s->newest;
-	if (followed && s->shrunk_ns < probed_ns)
-		n->opened->former_size = 0;
-	if (followed && s->shrunk_ns < probed_ns && n->opened->raise_nr == 0 &&
-	    !is_being_written_locked(n->opened)) {
-		s->most = s->newest;
-		s->unchecked = false;
-	}
-	s->too_large = false;
-	node_unlock(n);
-	return followed;
 }
 
 static bool
@@ -437,13 +485,13 @@ lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 	if (is_news && visible && p->size > n->size.newest && n->paged && n->opened->reader_nr > 0)
 		end_drop_locked(n, 0);
 	node_unlock(n);
-	while (visible && !has_followed(n, p, probed_ns) && i++ < ATTEMPT_NR) {
+	while (visible && !size_has_followed(n, p->size, probed_ns) && i++ < ATTEMPT_NR) {
 		visible = lower_once(n, p);
 		probed_ns = dfuse_now_ns();
 		visible = visible && probe_run(n, p);
 	}
 	node_lock(n);
-	n->opened->unreached = !visible;
+	lowerings_of(n->opened)->unreached = !visible;
 	node_unlock(n);
 	return visible && i <= ATTEMPT_NR;
 }
@@ -452,7 +500,7 @@ bool
 size_lower_is_due_locked(const struct node *n)
 {
 	return n->size.too_large && n->vol->d->device != 0 && n->opened != NULL &&
-	       n->opened->reader_nr > 0 && !n->opened->unreached;
+	       n->opened->reader_nr > 0 && !lowerings_of(n->opened)->unreached;
 }
 
 bool
@@ -468,13 +516,12 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 		size_found_locked(n, state->size, state->asked_ns);
 		is_news = s->too_large;
 		if (has_handle)
-			n->opened->reader = p.tid;
+			lowerings_of(n->opened)->reader = p.tid;
 		lowers = has_handle ? s->unchecked || s->most == SIZE_UNKNOWN
 				    : is_news && n->opened->cached_nr + n->opened->reader_nr > 0;
 	}
 	if (lowers) {
-		n->opened->handle_nr++;
-		n->refs++;
+		node_reopen_locked(n);
 	}
 	if (lowers && is_news)
 		lowering_begin_locked(n);
@@ -488,25 +535,10 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	return is_lowered;
 }
 
-/* The thread of a raise has stored the size when it waits for a page. */
-bool
-has_running_raise_locked(const struct dfuse *d, const struct opened *o)
-{
-	const struct list *pos;
-
-	list_for_each (pos, &o->raises) {
-		pid_t sender = list_entry(pos, const struct raise, link)->sender;
-
-		if (sender == 0 || own_thread_may_run(d, sender))
-			return true;
-	}
-	return false;
-}
-
 static bool
 is_rising_locked(const struct dfuse *d, const struct opened *o)
 {
-	return has_running_raise_locked(d, o) || o->unanswered_nr > 0 ||
+	return has_running_raise_locked(d, o) || recent_writes(o)->unanswered_nr > 0 ||
 	       has_page_io_locked(o, PAGE_IO_CACHED);
 }
 
@@ -516,7 +548,7 @@ rises_await_locked(struct node *n)
 {
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
-	int rc = o->raise_nr == 0 ? setters_await_locked(n) : 0;
+	int rc = !is_raising_locked(o) ? setters_await_locked(n) : 0;
 	uint64_t wrote_ns;
 	pid_t writer;
 
@@ -525,8 +557,8 @@ rises_await_locked(struct node *n)
 		rc = i < POLL_NR ? job_wait(&rc, i * POLL_NS) : EBUSY;
 		node_lock(n);
 	}
-	writer = o->writer;
-	wrote_ns = o->wrote_ns;
+	writer = recent_writes(o)->writer;
+	wrote_ns = recent_writes(o)->wrote_ns;
 	node_unlock(n);
 	if (rc == 0)
 		rc = answer_await(d, writer, wrote_ns);
@@ -544,7 +576,7 @@ probe_run_any(struct node *n, struct probe *p)
 	if (p->tid != 0 && probe_run(n, p))
 		return true;
 	node_lock(n);
-	tids[nr++] = n->opened->reader;
+	tids[nr++] = lowerings_of(n->opened)->reader;
 	for (struct list *pos = n->opened->handles.prev;
 	     pos != &n->opened->handles && nr < OPENER_NR; pos = pos->prev) {
 		const struct handle *h = list_entry(pos, struct handle, link);
@@ -567,9 +599,10 @@ lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, uint64
 {
 	struct probe p = probe_of(n, request_tid(), true);
 	struct opened *o = n->opened;
+	struct lowerings *all = lowerings_of(o);
 
 	for (int i = 0; n->vol->d->device != 0 && i < ATTEMPT_NR; i++) {
-		uint64_t wrote_ns = o->wrote_ns;
+		uint64_t wrote_ns = recent_writes(o)->wrote_ns;
 		int rc = rises_await_locked(n);
 		bool visible, lowered;
 
@@ -586,11 +619,11 @@ lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, uint64
 		node_lock(n);
 		if (rc != 0)
 			return rc;
-		if (lowered && p.size <= n->size.newest && wrote_ns == o->wrote_ns)
+		if (lowered && p.size <= n->size.newest && wrote_ns == recent_writes(o)->wrote_ns)
 			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
 		if (i == PATIENT_NR) { /* a steady writer would spoil every attempt */
 			load->starved = true;
-			o->starved_nr++;
+			all->starved_nr++;
 		}
 	}
 	return n->vol->d->device != 0 ? EBUSY : ENOENT;
@@ -599,12 +632,13 @@ lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, uint64
 int
 size_lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
+	struct lowerings *all = lowerings_of(n->opened);
 	int rc;
 
 	load->lowers = true;
 	rc = lower_for_load_locked(n, load, end, asked_ns);
-	if (load->starved && --n->opened->starved_nr == 0)
-		job_wake(&n->opened->starved_nr);
+	if (load->starved && --all->starved_nr == 0)
+		job_wake(&all->starved_nr);
 	load->lowers = load->starved = false;
 	return rc;
 }

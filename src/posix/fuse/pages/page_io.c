@@ -8,6 +8,26 @@
 
 #include "posix/fuse/pages/pages.h"
 
+/* Under the node's lock. */
+struct traffic {
+	struct list ios;
+	struct recent_writes recent;
+};
+
+static void
+page_io_init(void *state, struct node *n)
+{
+	list_init(&((struct traffic *)state)->ios);
+}
+
+struct mechanism page_io_mechanism = {.bytes = sizeof(struct traffic), .init = page_io_init};
+
+static struct traffic *
+traffic_of(const struct opened *o)
+{
+	return mechanism_state(o, &page_io_mechanism);
+}
+
 /* The bytes of one page that a direct write shares with a writeback or a load. */
 struct overlap {
 	off_t off;
@@ -52,13 +72,25 @@ reloaded_note(struct page_io *write, off_t off, const char *data, size_t len)
 			setbit(write->reloaded, v.page_idx);
 }
 
+const struct recent_writes *
+recent_writes(const struct opened *o)
+{
+	return &traffic_of(o)->recent;
+}
+
+struct list *
+page_ios(const struct opened *o)
+{
+	return &traffic_of(o)->ios;
+}
+
 void
 page_io_loaded(struct node *n, const struct page_io *load, const char *data, size_t len)
 {
 	struct list *pos;
 
 	node_lock(n);
-	list_for_each (pos, &n->opened->page_ios) {
+	list_for_each (pos, page_ios(n->opened)) {
 		struct page_io *write = list_entry(pos, struct page_io, link);
 
 		if (write->kind == PAGE_IO_DIRECT && write->data != NULL)
@@ -78,7 +110,7 @@ load_needs(const struct page_io *load, const struct page_io *write)
 static bool
 must_wait_locked(const struct opened *o, const struct page_io *pio)
 {
-	for (struct list *pos = o->page_ios.next; pos != &pio->link; pos = pos->next) {
+	for (struct list *pos = page_ios(o)->next; pos != &pio->link; pos = pos->next) {
 		const struct page_io *t = list_entry(pos, struct page_io, link);
 
 		if (t->tells)
@@ -97,17 +129,18 @@ page_io_begin(struct node *n, struct page_io *pio)
 {
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
+	struct traffic *traffic = traffic_of(o);
 	/* A notification keeps the page locked that it writes back. Any other writeback does not.
 	 */
 	const bool locks = pio->kind != PAGE_IO_WRITEBACK ||
-			   (o->drop_nr > 0 && pio->size <= (size_t)getpagesize());
+			   (is_notifying(o) && pio->size <= (size_t)getpagesize());
 	struct list *pos;
 	int rc = 0;
 
 	node_lock(n);
 	if (pio->kind == PAGE_IO_DIRECT)
-		none_await_locked(&n->lock, &o->starved_nr);
-	list_for_each (pos, &o->page_ios) {
+		starved_loads_await_locked(n);
+	list_for_each (pos, page_ios(o)) {
 		struct page_io *earlier = list_entry(pos, struct page_io, link);
 
 		if (pio->kind == PAGE_IO_WRITEBACK && earlier->stored)
@@ -117,23 +150,22 @@ page_io_begin(struct node *n, struct page_io *pio)
 		if (load_needs(earlier, pio))
 			earlier->stale = true;
 	}
-	list_push_back(&o->page_ios, &pio->link);
+	list_push_back(page_ios(o), &pio->link);
 	writeback_arrived();
 	pio->recorded = pio->kind == PAGE_IO_LOAD && o->mapper_nr > 0;
 	if (pio->kind == PAGE_IO_LOAD && !pio->recorded)
 		n->unrecorded = true;
 	if (pio->kind == PAGE_IO_WRITEBACK) {
-		o->written_back_ns = dfuse_now_ns();
-		d->mapping_ns = o->written_back_ns;
+		traffic->recent.written_back_ns = dfuse_now_ns();
+		d->mapping_ns = traffic->recent.written_back_ns;
 		mapping_written_locked(n, pio->off, pio->size);
 	}
-	if ((!o->shrunk || o->set_by_write) &&
-	    (pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED))
-		o->set_ns = 0; /* it has the file's lock, which the last setter has released */
+	if (pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED)
+		size_write_begin_locked(o);
 	while (rc == 0 && must_wait_locked(o, pio)) {
 		pio->waits = locks;
 		node_unlock(n);
-		rc = job_await(&o->page_ios);
+		rc = job_await(page_ios(o));
 		node_lock(n);
 	}
 	/* The change of a small file recalls its entry, and a notification waits for a writeback.
@@ -151,7 +183,7 @@ mark_stored_locked(struct opened *o, struct page_io *pio, off_t at)
 		memset(pio->reloaded, 0, sizeof(pio->reloaded));
 	pio->off = at;
 	pio->stored = true;
-	for (struct list *pos = pio->link.next; pos != &o->page_ios; pos = pos->next) {
+	for (struct list *pos = pio->link.next; pos != page_ios(o); pos = pos->next) {
 		struct page_io *later = list_entry(pos, struct page_io, link);
 
 		if (later->kind == PAGE_IO_WRITEBACK)
@@ -165,6 +197,7 @@ direct_finish(struct node *n, struct page_io *pio, off_t at)
 {
 	off_t end = at + (off_t)pio->size, least;
 	struct opened *o = n->opened;
+	struct traffic *traffic = traffic_of(o);
 	bool paged, mapped, cached, leftover;
 	int rc = 0;
 
@@ -179,13 +212,13 @@ direct_finish(struct node *n, struct page_io *pio, off_t at)
 		size_expect_locked(n, end, request_began_ns());
 	node_unlock(n);
 	if (paged && leftover) { /* else each further write would have to drop some */
-		job_wake(&o->page_ios);
+		job_wake(page_ios(o));
 		rc = pages_evict(n, 0, 0);
 		node_lock(n);
 		n->paged = rc != 0 || o->bypass.page_io_nr > 1;
 		node_unlock(n);
 	} else if (paged) {
-		job_wake(&o->page_ios);
+		job_wake(page_ios(o));
 		rc = pages_evict(n, MIN(at, least), end - MIN(at, least));
 	}
 	if (mapped)
@@ -195,7 +228,7 @@ direct_finish(struct node *n, struct page_io *pio, off_t at)
 	if (rc != 0)
 		pages_distrust(n);
 	/* A mapping that is in use could still undo the write. */
-	return o->written_back_ns > request_began_ns() ? rc : 0;
+	return traffic->recent.written_back_ns > request_began_ns() ? rc : 0;
 }
 
 int
@@ -210,14 +243,14 @@ page_io_zero_end(struct node *n, struct page_io *pio, int rc)
 	drops = rc == 0 && n->paged;
 	node_unlock(n);
 	if (drops) {
-		job_wake(&n->opened->page_ios);
+		job_wake(page_ios(n->opened));
 		rc = pages_evict(n, pio->off, (off_t)pio->size);
 		writebacks_await(d);
 	}
 	node_lock(n);
 	list_del(&pio->link);
 	node_unlock(n);
-	job_wake(&n->opened->page_ios);
+	job_wake(page_ios(n->opened));
 	return rc;
 }
 
@@ -226,7 +259,7 @@ has_page_io_locked(const struct opened *o, enum page_io_kind kind)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &o->page_ios)
+	list_for_each (pos, page_ios(o))
 		if (list_entry(pos, struct page_io, link)->kind == kind)
 			return true;
 	return false;
@@ -241,44 +274,16 @@ page_ios_await_locked(struct node *n, enum page_io_kind kind)
 
 	for (bool first = true; any; first = false) {
 		any = false;
-		list_for_each (pos, &o->page_ios) {
+		list_for_each (pos, page_ios(o)) {
 			struct page_io *t = list_entry(pos, struct page_io, link);
 
 			if (t->kind == kind)
 				any |= t->awaited |= first;
 		}
 		node_unlock(n);
-		any = any && job_await(&o->page_ios) == 0;
+		any = any && job_await(page_ios(o)) == 0;
 		node_lock(n);
 	}
-}
-
-/* The answer to a write keeps the kernel from taking a smaller size, and that to an append brings
- * the old size back. No page may then end in zeros. */
-static void
-shrunk_finish_locked(struct node *n, struct page_io *pio, uint64_t end)
-{
-	struct opened *o = n->opened;
-	bool drops;
-
-	if (pio->kind == PAGE_IO_DIRECT)
-		size_await_locked(n);
-	else
-		setters_await_locked(n);
-	drops = n->paged && pio->kind == PAGE_IO_DIRECT;
-	while (drops) {
-		uint32_t short_nr = o->short_nr;
-		off_t least = (off_t)n->size.least;
-
-		node_unlock(n);
-		drops = pages_evict(n, least, 0) == 0;
-		node_lock(n);
-		drops &= short_nr != o->short_nr;
-	}
-	n->size.most = MAX(n->size.most, end);
-	o->lower_to = MAX(o->lower_to, end);
-	o->shrunk = n->size.most > n->size.newest || o->lowering_nr > 0;
-	pio->setting = size_set_begin_locked(n);
 }
 
 /* A write through the cache may hold the lock of a page, so it cannot wait for pages to go. */
@@ -287,6 +292,7 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 {
 	bool is_call = pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED, others;
 	struct opened *o = n->opened;
+	struct traffic *traffic = traffic_of(o);
 	off_t off = pio->off;
 
 	if (rc == 0 && pio->kind == PAGE_IO_DIRECT)
@@ -304,39 +310,41 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	if (is_call && rc == 0)
 		size_written_locked(n, off, at, pio->size);
 	if (pio->kind == PAGE_IO_CACHED && rc == 0) {
-		o->cached_end = off + pio->size;
-		o->cached_ns = request_began_ns();
+		traffic->recent.cached_end = off + pio->size;
+		traffic->recent.cached_ns = request_began_ns();
 	}
-	if (is_call && rc == 0 && o->shrunk)
-		shrunk_finish_locked(n, pio, off + pio->size);
+	if (is_call && rc == 0 && has_shrunk_locked(o))
+		pio->setting =
+		    size_write_after_fall_locked(n, pio->kind == PAGE_IO_DIRECT, off + pio->size);
 	if (is_call) {
-		o->overtaken = true;
-		o->wrote_ns = dfuse_now_ns();
+		size_write_end_locked(o);
+		traffic->recent.wrote_ns = dfuse_now_ns();
 	}
 	pio->counted = is_call && o->cached_nr > 0;
 	if (pio->counted) {
-		o->unanswered_nr++;
-		o->handle_nr++;
-		n->refs++;
+		traffic->recent.unanswered_nr++;
+		node_reopen_locked(n);
 	}
 	list_del(&pio->link);
-	others = !list_empty(&o->page_ios);
+	others = !list_empty(page_ios(o));
 	node_unlock(n);
 	if (pio->awaited || (others && pio->kind != PAGE_IO_LOAD))
-		job_wake(&o->page_ios);
+		job_wake(page_ios(o));
 	return rc;
 }
 
 void
 page_io_answered(struct node *n, struct page_io *pio)
 {
+	struct traffic *traffic = traffic_of(n->opened);
+
 	size_set_end(pio->setting);
 	if (!pio->counted)
 		return;
 	node_lock(n);
-	n->opened->unanswered_nr--;
-	n->opened->writer = request_tid();
-	n->opened->wrote_ns = dfuse_now_ns();
+	traffic->recent.unanswered_nr--;
+	traffic->recent.writer = request_tid();
+	traffic->recent.wrote_ns = dfuse_now_ns();
 	node_unlock(n);
 	node_close(n);
 }

@@ -32,19 +32,31 @@ struct page_io {
 	struct node *setting; /* for size_set_end(), after the answer */
 	bool recorded;        /* only for a load: a program could map its pages for writing */
 	uint32_t generation;  /* of the delegation under which such a load has begun */
-	bool counted;         /* in unanswered_nr of struct opened */
+	bool counted;         /* in unanswered_nr of struct recent_writes */
 	bool awaited;         /* by page_ios_await_locked() */
 	bool takes;           /* only for a load: it waits for other nodes to give up its pages, */
 	bool is_wanted;       /* and has counted as dropped meanwhile */
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
 	_Atomic bool waits;   /* for something that may wait for another node (told.c) */
 	bool tells;           /* only for a write: it is stored, and waits for other nodes */
-	bool starved;         /* in starved_nr of struct opened */
+	bool starved;         /* direct writes wait for it (lower.c) */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */
 	/* Only for a direct write: a bit for each of its pages that was loaded with its effect. */
 	uint8_t reloaded[WRITE_PAGES_MAX / 8 + 1];
 };
 
+/* Under the node's lock. */
+struct recent_writes {
+	uint64_t wrote_ns;      /* when the last write() ended */
+	pid_t writer;           /* its thread, if the file has cached handles */
+	uint32_t unanswered_nr; /* such writes that have ended, and whose answer is not sent yet */
+	uint64_t cached_end, cached_ns; /* of the last write through the cache, and its beginning */
+	_Atomic uint64_t written_back_ns; /* when a mapping last sent changes */
+};
+
+const struct recent_writes *recent_writes(const struct opened *o);
+/* Return the requests that are under way, oldest first. The list is also the key of their waits. */
+struct list *page_ios(const struct opened *o);
 /* Wait for the earlier requests that must come first. They may change the data of a writeback. */
 int page_io_begin(struct node *n, struct page_io *pio);
 /* Record which direct writes the data of a load contains. */

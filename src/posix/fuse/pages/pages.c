@@ -9,6 +9,20 @@
 
 #include "client/dfs/mount/resume.h"
 
+/* Under the node's lock. */
+struct refreshes {
+	uint32_t nr;          /* requests that may be about to send a notification */
+	uint32_t distrust_nr; /* calls of pages_distrust() */
+};
+
+struct mechanism pages_mechanism = {.bytes = sizeof(struct refreshes)};
+
+static struct refreshes *
+refreshes_of(const struct opened *o)
+{
+	return mechanism_state(o, &pages_mechanism);
+}
+
 struct file_state
 file_state_known(struct node *n, uint64_t asked_ns)
 {
@@ -98,10 +112,8 @@ pages_distrust(struct node *n)
 {
 	node_lock(n);
 	n->generation = n->data_ns = 0;
-	n->opened->distrust_nr++;
-	if (n->opened->mapper_nr == 0)
-		n->opened->coherence.covered = false;
-	mapping_track_locked(n, true);
+	refreshes_of(n->opened)->distrust_nr++;
+	mapping_distrust_locked(n);
 	node_unlock(n);
 }
 
@@ -110,7 +122,7 @@ int
 pages_evict(struct node *n, off_t off, off_t len)
 {
 	node_lock(n);
-	for (int attempt = 0; attempt < 2 && n->opened->shrunk; attempt++) {
+	for (int attempt = 0; attempt < 2 && has_shrunk_locked(n->opened); attempt++) {
 		node_unlock(n);
 		writebacks_await(n->vol->d);
 		node_lock(n);
@@ -128,7 +140,7 @@ is_left_to_answer_locked(const struct node *n, uint64_t size)
 {
 	return n->size.too_large && !size_lower_is_due_locked(n) && size >= n->size.newest &&
 	       size < n->size.most && n->changed_ns < request_began_ns() &&
-	       n->opened->drop_nr == 0 && list_empty(&n->opened->page_ios);
+	       !is_notifying(n->opened) && list_empty(page_ios(n->opened));
 }
 
 /* With the smaller size the kernel would clear the rest of the last page, which sendfile() may have
@@ -148,12 +160,13 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	const bool checks = purpose != FOR_STAT && purpose != FOR_SEEK && others_may_write(n->vol);
 	bool stale, paged, left, alone, cuts;
 	struct opened *o = n->opened;
+	struct refreshes *r = refreshes_of(o);
 	uint32_t io_nr, distrust_nr;
 	uint64_t least;
 	int rc = 0;
 
 	node_lock(n);
-	if (o->shrunk)
+	if (has_shrunk_locked(o))
 		rc = size_await_locked(n);
 	if (state->asked_ns == 0)
 		state->size = n->size.newest;
@@ -165,21 +178,15 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 		!is_overtaken_locked(o);
 	if (checks && n->paged && o->lock_session == 0 && has_other_askers_locked(o))
 		left = false; /* if the answer were overtaken, the old pages would be read */
-	if (left) {
-		n->size.newest = state->size;
-		if (alone) {
-			n->size.most = state->size; /* nothing will overtake the answer */
-			o->answered_ns = dfuse_now_ns();
-		}
-		state->setting = size_set_begin_locked(n);
-	}
+	if (left)
+		state->setting = size_leave_to_answer_locked(n, state->size, alone);
 	size_expect_locked(n, state->size, state->asked_ns);
 	least = n->size.least;
 	stale = (checks || state->size > least) && !is_same_locked(n, &state->known);
 	paged = n->paged;
 	io_nr = o->bypass.page_io_nr;
-	distrust_nr = o->distrust_nr;
-	o->refresh_nr += !left && rc == 0;
+	distrust_nr = r->distrust_nr;
+	r->nr += !left && rc == 0;
 	node_unlock(n);
 	if (stale || left)
 		node_outdated(n);
@@ -192,13 +199,14 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	node_lock(n);
 	if (rc == 0 && stale && io_nr == o->bypass.page_io_nr)
 		n->paged = false;
-	if (rc == 0 && checks && distrust_nr == o->distrust_nr)
+	if (rc == 0 && checks && distrust_nr == r->distrust_nr)
 		version_note_locked(n, &state->known);
-	if (--o->refresh_nr == 0 && o->shrunk)
-		job_wake(&o->refresh_nr);
+	if (--r->nr == 0 && has_shrunk_locked(o))
+		job_wake(&r->nr);
 	/* A short read has to lower the size, and the kernel ignores it after a notification. */
-	if (rc == 0 && purpose == FOR_MAPPING && o->shrunk && n->size.most > n->size.newest)
-		none_await_locked(&n->lock, &o->refresh_nr);
+	if (rc == 0 && purpose == FOR_MAPPING && has_shrunk_locked(o) &&
+	    n->size.most > n->size.newest)
+		none_await_locked(&n->lock, &r->nr);
 	/* The kernel will ignore this answer, and the request may be that of a seek to the end. */
 	if (rc == 0 && cuts && purpose == FOR_READ && n->vol->d->device == 0) {
 		n->size.too_large &= !n->paged; /* the next attempt must not cut again */
@@ -239,8 +247,7 @@ pages_extend(struct node *n, uint64_t size)
 	int rc;
 
 	node_lock(n);
-	n->opened->set_ns = 0; /* as for a write */
-	size_expect_locked(n, size, UINT64_MAX);
+	size_extension_begin_locked(n, size);
 	least = n->size.least;
 	paged = n->paged;
 	node_unlock(n);

@@ -47,12 +47,6 @@ void pages_resume(struct dfuse *d);
 
 /* --- size.c --- */
 
-/* A notification that raises the size, while it is under way. */
-struct raise {
-	struct list link;
-	_Atomic pid_t sender; /* 0: no thread has begun to send it */
-};
-
 /* Announce a raise before the last page is dropped for it. A load that then finds the file shorter
  * makes size_raise() fail. */
 void size_expect_locked(struct node *n, uint64_t size, uint64_t asked_ns);
@@ -64,6 +58,18 @@ void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 bool is_being_written_locked(const struct opened *o);
 /* The same for an answer with attributes to another thread than the requesting one. */
 bool has_other_askers_locked(const struct opened *o);
+/* Has the kernel's size been too large, and has no write shown it right since? */
+bool has_shrunk_locked(const struct opened *o);
+/* Is a request within size_set_begin(), or within size_raise()? */
+bool has_setter_locked(const struct opened *o);
+bool is_raising_locked(const struct opened *o);
+/* May a raise have yet to store its size in the kernel? */
+bool has_running_raise_locked(const struct dfuse *d, const struct opened *o);
+/* Return the size that a raise has given the kernel since raises_forget_locked(), or less. */
+uint64_t raised_to_locked(const struct opened *o);
+void raises_forget_locked(struct node *n);
+/* Return, once, the kernel's size before the last raise. Otherwise SIZE_UNKNOWN. */
+uint64_t raised_from_take_locked(struct opened *o);
 /* May the kernel be about to take a smaller size? No other answer must overtake that one. */
 bool size_is_falling(struct node *n);
 void size_fall_await(struct node *n);
@@ -90,6 +96,26 @@ void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
 void size_set(struct node *n, uint64_t size);
 /* Record a write of len bytes that the kernel believes to be at off, and that went to `at`. */
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
+/* Enclose the request of a write(), and announce a longer size in that of fallocate(). */
+void size_write_begin_locked(struct opened *o);
+void size_write_end_locked(struct opened *o);
+void size_extension_begin_locked(struct node *n, uint64_t size);
+/* Prepare the answer to a write of a file that has shrunk. The lock is released meanwhile. Returns
+ * the argument of size_set_end(), as the next one does. */
+struct node *size_write_after_fall_locked(struct node *n, bool is_direct, uint64_t end);
+/* Let the answer to the running request lower the size. is_alone: nothing will overtake it. */
+struct node *size_leave_to_answer_locked(struct node *n, uint64_t size, bool is_alone);
+/* Record the kernel's size and the file's, if a successor knows neither. Returns whether it has. */
+bool size_inherit_locked(struct node *n, uint64_t kernels_size, uint64_t size);
+/* Record the size that the kernel had at probed_ns or later. Returns whether that is small
+ * enough. */
+bool size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns);
+/* Enclose a notification about the pages of an open file. */
+void size_notification_begin(struct node *n);
+void size_notification_end(struct node *n);
+bool is_notifying(const struct opened *o);
+/* Call before a notification about its attributes. */
+void size_note_overtaken(struct opened *o);
 /* Call after a notification about a node has been sent. */
 void size_note_notified(struct node *n);
 /* Will the kernel ignore the answer to the running request because of one? */
@@ -135,7 +161,6 @@ void zeroing_note_writer(struct node *n);
 /* Return EINTR if the kernel may have replaced the data of this write through its cache by
  * zeros. */
 int zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len);
-void zeroings_free(struct opened *o);
 
 /* --- lower.c --- */
 
@@ -151,8 +176,15 @@ int size_lower_for_load_locked(struct node *n, struct page_io *load, uint64_t en
  * program may then lower the size, because dfuse cannot tell when that has cleared the last page.
  */
 bool size_lower_is_due_locked(const struct node *n);
-/* May a raise have yet to store its size in the kernel? */
-bool has_running_raise_locked(const struct dfuse *d, const struct opened *o);
+/* Is a job lowering the size? The second also counts one that has done so at ns or later. */
+bool is_lowering_locked(const struct opened *o);
+bool was_lowered_since_locked(const struct opened *o, uint64_t ns);
+/* Tell those jobs of a new size. */
+void lowering_note_shrunk_locked(struct opened *o, uint64_t size);
+void lowering_note_grown_locked(struct opened *o, uint64_t size);
+/* Wait as in none_await_locked(): for those jobs, or for the loads that writes keep disturbing. */
+void lowerings_outlast_locked(struct node *n);
+void starved_loads_await_locked(struct node *n);
 /* Wait, with the lock released, while a thread that lowers the size only lacks a processor. */
 int lowerings_await_locked(struct node *n);
 /* Answer a request for attributes if one of those two has caused it. */
@@ -191,6 +223,10 @@ bool opens_direct(struct node *n, int flags);
 bool ahead_read(fuse_req_t req, struct handle *h, struct page_io *read);
 /* An open makes the kernel drop the file's pages. Nothing older may take their place. */
 void ahead_drop(struct node *n);
+/* Call before the end of a handle. After the last one, the caller takes the read-ahead and destroys
+ * it. */
+void ahead_leave(struct handle *h);
+struct dfs_ahead *ahead_detach_locked(struct opened *o);
 
 /* --- writeback.c --- */
 
@@ -206,8 +242,9 @@ int outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len)
 int cache_change_record(struct handle *h, off_t off, const char *data, size_t len);
 /* Store the changes in the first len bytes of a writeback. EIO: it cannot tell them for a page. */
 int writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off);
-/* Return EIO if that has happened since the handle was opened, or since the last call. */
+/* Return EIO if that has happened since the last call of either function. */
 int conflict_report(struct handle *h);
+void conflicts_forget_locked(struct handle *h);
 
 /* --- tell.c --- */
 
@@ -237,6 +274,9 @@ struct followed_write {
 	struct deleg_range range;
 };
 
+const struct list *followed_writes_locked(const struct opened *o);
+/* Record that the node is using its pages. */
+void told_note_load(struct opened *o);
 /* This is dfs_host.pages_changed. */
 bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number);
 /* Drop the pages of a range, but wait for none whose lock another node may be holding up. */
@@ -254,6 +294,10 @@ void size_follow_cut(struct node *n, uint64_t size);
 bool exclusive_admit(struct node *n, struct deleg_range range);
 /* Make the pages of a writeback exclusive, and wait until other nodes have dropped them. */
 int exclusive_announce(struct node *n, struct deleg_range range);
+/* Record a truncation of this node, which may have ended that. */
+void exclusive_note_truncated_locked(struct opened *o);
+/* Does a load wait for other nodes? */
+bool exclusive_is_taking_locked(const struct opened *o);
 /* Call before a load fetches its data, and the second before its answer. EINTR: the kernel has to
  * ask for single pages. */
 int exclusive_take(struct node *n, struct page_io *load);
@@ -269,8 +313,22 @@ bool exclusive_give_up(struct node *n, struct deleg_range range);
 
 /* --- coherence.c --- */
 
-void mappings_init(struct mappings *all);
-void mapping_init(struct coherence *m, struct node *n);
+/* Set dfuse.mappings, for free(). */
+int mappings_init(struct dfuse *d);
+/* May the kernel have valid pages of the file, or dirty ones? */
+bool mapping_has_pages(const struct opened *o);
+bool mapping_is_writable(const struct opened *o);
+struct dfs_watch *mapping_watch(const struct opened *o);
+/* Record that the kernel is getting its first pages. */
+void mapping_fill_locked(struct node *n);
+/* Record that the pages may differ from the file. */
+void mapping_distrust_locked(struct node *n);
+/* Record that the check before a read() has found the file longer. */
+void mapping_note_longer(struct node *n);
+/* Record that the data that dfuse has fetched so far may be old. The second returns when that or a
+ * lock has last happened. */
+void mapping_note_change(struct node *n);
+uint64_t mapping_changed_ns(const struct node *n);
 /* Call before a load, and the second before each of its attempts. */
 void mapping_load_begin(struct handle *h);
 void mapping_cover(struct node *n, struct page_io *load);
@@ -297,6 +355,8 @@ void mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing);
 void mappings_recalls_await(struct dfuse *d);
 /* Start the checks of the files that no delegation vouches for. Call every second. */
 void mappings_check_due(struct dfuse *d);
+/* Add the files that may have dirty pages. */
+void mappings_collect_writable(struct dfuse *d, const struct node *except, struct node_set *set);
 /* For a new lock on n: drop the outdated pages of all other files. */
 void mappings_refresh(struct node *n);
 
@@ -306,6 +366,8 @@ void mappings_refresh(struct node *n);
 int mappings_flush(struct dfuse *d, const struct node *except);
 /* The same for one open file. */
 int mapping_flush(struct node *n);
+/* Record that a writeback has failed. */
+void flush_note_error(struct node *n, int rc, bool fails_unlock);
 /* Call before the answer to a close() of the handle, and before its end. */
 void flush_descriptor_end(struct handle *h);
 /* Answer an open request if that has caused it. Its handle is 0. */

@@ -1,6 +1,20 @@
 /* See parts.h. */
 #include "posix/fuse/pages/parts.h"
 
+static void
+parts_init(void *state, struct node *n)
+{
+	list_init(state);
+}
+
+struct mechanism parts_mechanism = {.bytes = sizeof(struct list), .init = parts_init};
+
+static struct list *
+parts_of(const struct opened *o)
+{
+	return mechanism_state(o, &parts_mechanism);
+}
+
 static bool
 follows(const struct write_part *part, const struct write_part *before)
 {
@@ -12,7 +26,7 @@ has_predecessor_locked(const struct opened *o, const struct write_part *part)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &o->write_parts)
+	list_for_each (pos, parts_of(o))
 		if (follows(part, list_entry(pos, struct write_part, link)))
 			return true;
 	return false;
@@ -33,7 +47,7 @@ write_part_begin(struct node *n, struct write_part *part)
 	int rc = 0;
 
 	node_lock(n);
-	list_push_back(&o->write_parts, &part->link);
+	list_push_back(parts_of(o), &part->link);
 	writeback_arrived();
 	if (is_early_locked(n, part) && !has_predecessor_locked(o, part)) {
 		node_unlock(n);
@@ -42,7 +56,7 @@ write_part_begin(struct node *n, struct write_part *part)
 	}
 	while (rc == 0 && is_early_locked(n, part) && has_predecessor_locked(o, part)) {
 		node_unlock(n);
-		rc = job_await(&o->write_parts);
+		rc = job_await(parts_of(o));
 		node_lock(n);
 	}
 	if (rc == 0 && is_early_locked(n, part))
@@ -60,7 +74,7 @@ write_part_end(struct node *n, struct write_part *part, int rc)
 
 	node_lock(n);
 	list_del(&part->link);
-	list_for_each (pos, &o->write_parts) {
+	list_for_each (pos, parts_of(o)) {
 		struct write_part *next = list_entry(pos, struct write_part, link);
 
 		if (follows(next, part)) {
@@ -70,5 +84,5 @@ write_part_end(struct node *n, struct write_part *part, int rc)
 	}
 	node_unlock(n);
 	if (is_followed)
-		job_wake(&o->write_parts);
+		job_wake(parts_of(o));
 }

@@ -10,7 +10,7 @@
 
 /* Under the node's lock. */
 struct write_part {
-	struct list link; /* in struct opened */
+	struct list link; /* of its file's parts */
 	off_t off, end;
 	pid_t tid;
 	bool append;

@@ -5,6 +5,64 @@
 
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/split_call.h"
+
+/* A notification that raises the size, while it is under way. */
+struct raise {
+	struct list link;
+	_Atomic pid_t sender; /* 0: no thread has begun to send it */
+};
+
+/* Under the node's lock. */
+struct sizing {
+	bool shrunk; /* its size has been too large, and no write has shown it right since */
+
+	uint32_t raise_nr;
+	struct list raises;
+	uint64_t raised_to;   /* the size that the last raise has given the kernel */
+	uint64_t raised_from; /* the kernel's size before it; see failed_write.c */
+
+	/* Setters are the requests within size_set_begin(). */
+	uint32_t setter_nr;
+	uint32_t awaiting_nr; /* requests that wait for them */
+	pid_t setter;         /* the thread of the last one, and when it was answered */
+	uint64_t set_ns;
+	bool set_by_write;
+
+	pid_t asker; /* the thread that last got attributes; when it did, and when another did */
+	uint64_t asker_ns, other_asker_ns;
+	pid_t fresh_asker; /* no notification has come since this thread's last answer */
+
+	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
+	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
+	_Atomic uint64_t notified_ns; /* when a notification last did so */
+	uint64_t overtakes_ns;        /* it may have overtaken the requests that began until then */
+	/* The kernel keeps this size if a notification overtakes the answer that is to lower it, at
+	 * answered_ns. That time is UINT64_MAX if none has gone out, or one may have been
+	 * overtaken. */
+	uint64_t former_size, answered_ns;
+
+	/* Of the read that has last failed. A read within it is its second attempt. */
+	uint64_t refused_off, refused_end;
+	uint32_t short_nr; /* reads of pages that have ended early */
+};
+
+static void
+size_init(void *state, struct node *n)
+{
+	struct sizing *z = state;
+
+	list_init(&z->raises);
+	z->raised_from = SIZE_UNKNOWN;
+}
+
+struct mechanism size_mechanism = {.bytes = sizeof(struct sizing), .init = size_init};
+
+static struct sizing *
+sizing_of(const struct opened *o)
+{
+	return mechanism_state(o, &size_mechanism);
+}
 
 static void
 grown_locked(struct kernel_size *s, uint64_t size)
@@ -28,17 +86,20 @@ set_locked(struct kernel_size *s, uint64_t size)
 static bool
 may_keep_former_size_locked(const struct opened *o)
 {
-	return o->answered_ns == UINT64_MAX ||
-	       request_began_ns() < o->answered_ns + APPLY_MS * MS_NS;
+	struct sizing *z = sizing_of(o);
+
+	return z->answered_ns == UINT64_MAX ||
+	       request_began_ns() < z->answered_ns + APPLY_MS * MS_NS;
 }
 
 static void
 former_size_note_locked(struct node *n)
 {
 	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(o);
 
-	o->former_size = MAX(may_keep_former_size_locked(o) ? o->former_size : 0, n->size.most);
-	o->answered_ns = UINT64_MAX;
+	z->former_size = MAX(may_keep_former_size_locked(o) ? z->former_size : 0, n->size.most);
+	z->answered_ns = UINT64_MAX;
 }
 
 void
@@ -54,9 +115,8 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 	s->truncated_s = s->shrunk_ns / SECOND_NS;
 	s->too_large = s->unchecked = true;
 	if (n->opened != NULL) {
-		n->opened->shrunk = true;
-		n->opened->lower_to = MIN(n->opened->lower_to, size);
-		n->opened->dropped_end = 0;
+		sizing_of(n->opened)->shrunk = true;
+		lowering_note_shrunk_locked(n->opened, size);
 		former_size_note_locked(n);
 	}
 }
@@ -82,13 +142,15 @@ bool
 is_being_written_locked(const struct opened *o)
 {
 	return has_page_io_locked(o, PAGE_IO_DIRECT) || has_page_io_locked(o, PAGE_IO_CACHED) ||
-	       request_began_ns() < o->wrote_ns + APPLY_MS * MS_NS;
+	       request_began_ns() < recent_writes(o)->wrote_ns + APPLY_MS * MS_NS;
 }
 
 static uint64_t
 other_asker_ns_locked(const struct opened *o)
 {
-	return o->asker > 0 && o->asker == request_tid() ? o->other_asker_ns : o->asker_ns;
+	struct sizing *z = sizing_of(o);
+
+	return z->asker > 0 && z->asker == request_tid() ? z->other_asker_ns : z->asker_ns;
 }
 
 bool
@@ -97,26 +159,38 @@ has_other_askers_locked(const struct opened *o)
 	return request_began_ns() < other_asker_ns_locked(o) + APPLY_MS * MS_NS;
 }
 
+bool
+has_shrunk_locked(const struct opened *o)
+{
+	return sizing_of(o)->shrunk;
+}
+
+bool
+has_setter_locked(const struct opened *o)
+{
+	return sizing_of(o)->setter_nr > 0;
+}
+
 int
 setters_await_locked(struct node *n)
 {
 	struct dfuse *d = n->vol->d;
-	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(n->opened);
 	int rc = 0;
 
-	o->awaiting_nr++;
-	while (rc == 0 && (o->setter_nr > 0 || o->set_ns != 0)) {
-		uint64_t set_ns = o->setter_nr > 0 ? 0 : o->set_ns;
-		pid_t tid = o->setter > 0 && o->setter == request_tid() ? 0 : o->setter;
+	z->awaiting_nr++;
+	while (rc == 0 && (z->setter_nr > 0 || z->set_ns != 0)) {
+		uint64_t set_ns = z->setter_nr > 0 ? 0 : z->set_ns;
+		pid_t tid = z->setter > 0 && z->setter == request_tid() ? 0 : z->setter;
 
 		node_unlock(n);
-		rc = set_ns != 0 ? answer_await(d, tid, set_ns) : job_await(&o->setter_nr);
+		rc = set_ns != 0 ? answer_await(d, tid, set_ns) : job_await(&z->setter_nr);
 		node_lock(n);
-		if (rc == 0 && o->set_ns == set_ns)
-			o->set_ns = 0;
+		if (rc == 0 && z->set_ns == set_ns)
+			z->set_ns = 0;
 	}
-	if (--o->awaiting_nr == 0)
-		job_wake(&o->awaiting_nr);
+	if (--z->awaiting_nr == 0)
+		job_wake(&z->awaiting_nr);
 	return rc;
 }
 
@@ -125,9 +199,9 @@ size_await_locked(struct node *n)
 {
 	int rc;
 
-	none_await_locked(&n->lock, &n->opened->lowering_nr);
+	lowerings_outlast_locked(n);
 	rc = setters_await_locked(n);
-	none_await_locked(&n->lock, &n->opened->lowering_nr);
+	lowerings_outlast_locked(n);
 	return rc;
 }
 
@@ -139,9 +213,9 @@ size_is_falling(struct node *n)
 	if (n->opened == NULL)
 		return false;
 	node_lock(n);
-	falling =
-	    n->opened != NULL && n->opened->shrunk &&
-	    (n->opened->setter_nr > 0 || n->opened->set_ns != 0 || n->opened->lowering_nr > 0);
+	falling = n->opened != NULL && sizing_of(n->opened)->shrunk &&
+		  (sizing_of(n->opened)->setter_nr > 0 || sizing_of(n->opened)->set_ns != 0 ||
+		   is_lowering_locked(n->opened));
 	node_unlock(n);
 	return falling;
 }
@@ -167,6 +241,7 @@ raise_locked(struct node *n, uint64_t size)
 	struct kernel_size *s = &n->size;
 	uint64_t shrunk_ns = s->shrunk_ns, from = s->least;
 	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(o);
 	bool is_unknown = size > s->newest;
 	struct raise raise = {0};
 	int rc;
@@ -174,26 +249,26 @@ raise_locked(struct node *n, uint64_t size)
 	if (is_unknown)
 		eof_hole_note_locked(n, from, size);
 	grown_locked(s, size);
-	o->lower_to = MAX(o->lower_to, size);
-	o->raise_nr++;
-	list_push_back(&o->raises, &raise.link);
+	lowering_note_grown_locked(o, size);
+	z->raise_nr++;
+	list_push_back(&z->raises, &raise.link);
 	node_unlock(n);
 	rc = notify_size(n, size, &raise.sender);
 	node_lock(n);
-	o->raise_nr--;
-	o->raised_to = size;
+	z->raise_nr--;
+	z->raised_to = size;
 	list_del(&raise.link);
 	if (is_unknown) /* a writer may have opened the file meanwhile */
 		eof_hole_note_locked(n, from, size);
 	s->most = MAX(s->most, size);
-	job_wake(&o->raise_nr);
+	job_wake(&z->raise_nr);
 	if (rc == 0 && (o->cached_nr > 0 || n->paged)) {
 		node_unlock(n);
 		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
 		node_lock(n);
 	}
 	if (rc == 0 && s->shrunk_ns == shrunk_ns && size > s->least) {
-		o->raised_from = s->least;
+		z->raised_from = s->least;
 		s->least = size;
 	}
 	return rc;
@@ -216,13 +291,58 @@ size_raise(struct node *n, uint64_t size, uint64_t asked_ns)
 	return rc;
 }
 
+bool
+is_raising_locked(const struct opened *o)
+{
+	return sizing_of(o)->raise_nr > 0;
+}
+
+void
+raises_forget_locked(struct node *n)
+{
+	struct sizing *z = sizing_of(n->opened);
+
+	z->raised_to = MIN(z->raised_to, n->size.least);
+}
+
+uint64_t
+raised_to_locked(const struct opened *o)
+{
+	return sizing_of(o)->raised_to;
+}
+
+uint64_t
+raised_from_take_locked(struct opened *o)
+{
+	struct sizing *z = sizing_of(o);
+	const uint64_t size = z->raised_from;
+
+	z->raised_from = SIZE_UNKNOWN;
+	return size;
+}
+
 struct node *
 size_set_begin_locked(struct node *n)
 {
 	n->opened->handle_nr++;
-	n->opened->setter_nr++;
+	sizing_of(n->opened)->setter_nr++;
 	n->refs++;
 	return n;
+}
+
+/* The thread of a raise has stored the size when it waits for a page. */
+bool
+has_running_raise_locked(const struct dfuse *d, const struct opened *o)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &sizing_of(o)->raises) {
+		pid_t sender = list_entry(pos, const struct raise, link)->sender;
+
+		if (sender == 0 || own_thread_may_run(d, sender))
+			return true;
+	}
+	return false;
 }
 
 void
@@ -249,13 +369,12 @@ size_set_begin(struct node *n)
 	node_lock(n);
 	o = S_ISREG(n->mode) ? n->opened : NULL;
 	if (o != NULL) {
-		o->handle_nr++;
-		n->refs++;
-		none_await_locked(&n->lock, &o->awaiting_nr);
-		o->setter_nr++;
-		none_await_locked(&n->lock, &o->raise_nr);
+		node_reopen_locked(n);
+		none_await_locked(&n->lock, &sizing_of(o)->awaiting_nr);
+		sizing_of(o)->setter_nr++;
+		none_await_locked(&n->lock, &sizing_of(o)->raise_nr);
 		while (has_running_raise_locked(n->vol->d, o) && !serve_ending(n->vol->d))
-			none_await_locked(&n->lock, &o->raise_nr);
+			none_await_locked(&n->lock, &sizing_of(o)->raise_nr);
 	}
 	node_unlock(n);
 	return o != NULL ? n : NULL;
@@ -264,18 +383,20 @@ size_set_begin(struct node *n)
 void
 size_set_end(struct node *n)
 {
+	struct sizing *z;
+
 	if (n == NULL)
 		return;
 	node_lock(n);
-	INVARIANT(n->opened->setter_nr > 0);
-	n->opened->setter_nr--;
-	n->opened->overtaken = true;
-	n->opened->setter = request_tid();
-	n->opened->set_by_write =
-	    ((const struct fuse_in_header *)request_body())[-1].opcode == FUSE_WRITE;
-	n->opened->set_ns = dfuse_now_ns();
+	z = sizing_of(n->opened);
+	INVARIANT(z->setter_nr > 0);
+	z->setter_nr--;
+	z->overtaken = true;
+	z->setter = request_tid();
+	z->set_by_write = ((const struct fuse_in_header *)request_body())[-1].opcode == FUSE_WRITE;
+	z->set_ns = dfuse_now_ns();
 	node_unlock(n);
-	job_wake(&n->opened->setter_nr);
+	job_wake(&z->setter_nr);
 	node_close(n);
 }
 
@@ -291,10 +412,10 @@ size_set(struct node *n, uint64_t size)
 	set_locked(&n->size, size);
 	n->size.least = least;
 	if (n->opened != NULL)
-		n->opened->former_size = 0;
+		sizing_of(n->opened)->former_size = 0;
 	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
 	if (n->opened != NULL)
-		n->opened->coherence.exclusive.announced = (struct deleg_range){};
+		exclusive_note_truncated_locked(n->opened);
 	node_unlock(n);
 }
 
@@ -307,7 +428,7 @@ answered_locked(struct node *n)
 
 	if (o == NULL || o->reader_nr == 0 || s->most == SIZE_UNKNOWN)
 		s->most = s->newest;
-	else if ((s->too_large || s->most > s->newest || (s->unchecked && o->shrunk)) &&
+	else if ((s->too_large || s->most > s->newest || (s->unchecked && sizing_of(o)->shrunk)) &&
 		 o->cached_writer_nr > 0)
 		zeroing_begin_locked(n, s->newest);
 	s->too_large = false;
@@ -328,15 +449,15 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 			grown_locked(s, *size);
 	}
 	if (n->opened != NULL) {
-		n->opened->other_asker_ns = other_asker_ns_locked(n->opened);
-		n->opened->asker = request_tid();
-		n->opened->asker_ns = dfuse_now_ns();
+		sizing_of(n->opened)->other_asker_ns = other_asker_ns_locked(n->opened);
+		sizing_of(n->opened)->asker = request_tid();
+		sizing_of(n->opened)->asker_ns = dfuse_now_ns();
 	}
-	raising = n->opened != NULL && n->opened->raise_nr > 0;
+	raising = n->opened != NULL && sizing_of(n->opened)->raise_nr > 0;
 	same = (uint64_t)*size == s->newest;
 	is_too_large = (uint64_t)*size < s->newest;
 	ignored = raising || (!same && (shown || s->most == SIZE_UNKNOWN)) ||
-		  (size_lower_is_due_locked(n) && n->opened->setter_nr == 0);
+		  (size_lower_is_due_locked(n) && sizing_of(n->opened)->setter_nr == 0);
 	if (!shown && (s->most != SIZE_UNKNOWN || (uint64_t)*size < s->newest))
 		*size = (off_t)s->newest;
 	if (!ignored)
@@ -350,7 +471,7 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 		size_note_notified(n);
 	node_lock(n);
 	if (n->opened != NULL)
-		n->opened->fresh_asker = request_tid();
+		sizing_of(n->opened)->fresh_asker = request_tid();
 	node_unlock(n);
 	return same && !ignored;
 }
@@ -370,7 +491,137 @@ size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
 	s->most = MAX(s->most, off + len);
 	s->too_large |= at < off;
 	s->unchecked |= at < off;
-	n->opened->shrunk |= at < off;
+	sizing_of(n->opened)->shrunk |= at < off;
+}
+
+/* The answer to a write keeps the kernel from taking a smaller size, and that to an append brings
+ * the old size back. No page may then end in zeros. */
+struct node *
+size_write_after_fall_locked(struct node *n, bool is_direct, uint64_t end)
+{
+	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(o);
+	bool drops;
+
+	if (is_direct)
+		size_await_locked(n);
+	else
+		setters_await_locked(n);
+	drops = n->paged && is_direct;
+	while (drops) {
+		uint32_t short_nr = z->short_nr;
+		off_t least = (off_t)n->size.least;
+
+		node_unlock(n);
+		drops = pages_evict(n, least, 0) == 0;
+		node_lock(n);
+		drops &= short_nr != z->short_nr;
+	}
+	n->size.most = MAX(n->size.most, end);
+	lowering_note_grown_locked(o, end);
+	z->shrunk = n->size.most > n->size.newest || is_lowering_locked(o);
+	return size_set_begin_locked(n);
+}
+
+/* The write has the file's lock, which the last setter has released. */
+void
+size_write_begin_locked(struct opened *o)
+{
+	struct sizing *z = sizing_of(o);
+
+	if (!z->shrunk || z->set_by_write)
+		z->set_ns = 0;
+}
+
+void
+size_write_end_locked(struct opened *o)
+{
+	sizing_of(o)->overtaken = true;
+}
+
+void
+size_extension_begin_locked(struct node *n, uint64_t size)
+{
+	sizing_of(n->opened)->set_ns = 0; /* as for a write */
+	size_expect_locked(n, size, UINT64_MAX);
+}
+
+struct node *
+size_leave_to_answer_locked(struct node *n, uint64_t size, bool is_alone)
+{
+	n->size.newest = size;
+	if (is_alone) {
+		n->size.most = size;
+		sizing_of(n->opened)->answered_ns = dfuse_now_ns();
+	}
+	return size_set_begin_locked(n);
+}
+
+/* What both the file and the kernel have must stay. */
+bool
+size_inherit_locked(struct node *n, uint64_t kernels_size, uint64_t size)
+{
+	struct kernel_size *s = &n->size;
+
+	if (s->most != SIZE_UNKNOWN)
+		return false;
+	s->newest = MAX(s->newest, MIN(kernels_size, size));
+	sizing_of(n->opened)->shrunk |= kernels_size > s->newest;
+	s->unchecked |= kernels_size > s->newest;
+	return true;
+}
+
+/* The answer to a write may bring the old size back. */
+bool
+size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns)
+{
+	struct sizing *z = sizing_of(n->opened);
+	struct kernel_size *s = &n->size;
+	bool followed;
+
+	node_lock(n);
+	followed = kernels_size <= s->newest;
+	if (followed && s->shrunk_ns < probed_ns)
+		z->former_size = 0;
+	if (followed && s->shrunk_ns < probed_ns && z->raise_nr == 0 &&
+	    !is_being_written_locked(n->opened)) {
+		s->most = s->newest;
+		s->unchecked = false;
+	}
+	s->too_large = false;
+	node_unlock(n);
+	return followed;
+}
+
+/* --- what overtakes an answer --- */
+
+void
+size_note_overtaken(struct opened *o)
+{
+	struct sizing *z = sizing_of(o);
+
+	z->overtaken = true;
+	z->notified_ns = dfuse_now_ns();
+}
+
+void
+size_notification_begin(struct node *n)
+{
+	sizing_of(n->opened)->drop_nr++;
+}
+
+void
+size_notification_end(struct node *n)
+{
+	size_note_overtaken(n->opened);
+	size_note_notified(n);
+	sizing_of(n->opened)->drop_nr--;
+}
+
+bool
+is_notifying(const struct opened *o)
+{
+	return sizing_of(o)->drop_nr > 0;
 }
 
 void
@@ -385,11 +636,12 @@ size_note_notified(struct node *n)
 	node_lock(n);
 	o = n->opened;
 	if (o != NULL) {
-		o->fresh_asker = 0;
-		o->overtakes_ns =
-		    MAX(o->overtakes_ns, now_ns + (may_be_unread ? APPLY_MS * MS_NS : 0));
-		if (o->answered_ns != UINT64_MAX && now_ns < o->answered_ns + APPLY_MS * MS_NS)
-			o->answered_ns = UINT64_MAX;
+		sizing_of(o)->fresh_asker = 0;
+		sizing_of(o)->overtakes_ns = MAX(sizing_of(o)->overtakes_ns,
+						 now_ns + (may_be_unread ? APPLY_MS * MS_NS : 0));
+		if (sizing_of(o)->answered_ns != UINT64_MAX &&
+		    now_ns < sizing_of(o)->answered_ns + APPLY_MS * MS_NS)
+			sizing_of(o)->answered_ns = UINT64_MAX;
 	}
 	node_unlock(n);
 }
@@ -397,8 +649,10 @@ size_note_notified(struct node *n)
 bool
 is_overtaken_locked(const struct opened *o)
 {
-	return o->drop_nr > 0 || (request_began_ns() <= o->overtakes_ns &&
-				  (o->fresh_asker <= 0 || o->fresh_asker != request_tid()));
+	struct sizing *z = sizing_of(o);
+
+	return z->drop_nr > 0 || (request_began_ns() <= z->overtakes_ns &&
+				  (z->fresh_asker <= 0 || z->fresh_asker != request_tid()));
 }
 
 /* A read sends the same request through a cached handle, and its loads have their own check. No
@@ -409,20 +663,21 @@ size_check_seek(struct handle *h, struct file_state *state)
 	struct node *n = h->node;
 	struct kernel_size *s = &n->size;
 	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(o);
 	unsigned long args[SYSCALL_ARG_NR];
 	bool is_ignored;
 	long call;
 
 	node_lock(n);
-	if (!others_may_write(n->vol) || o->former_size <= state->size ||
+	if (!others_may_write(n->vol) || z->former_size <= state->size ||
 	    !may_keep_former_size_locked(o) || has_page_io_locked(o, PAGE_IO_CACHED)) {
 		node_unlock(n);
 		return 0;
 	}
-	is_ignored = is_overtaken_locked(o) || o->raise_nr > 0 || state->size != s->newest;
+	is_ignored = is_overtaken_locked(o) || z->raise_nr > 0 || state->size != s->newest;
 	s->too_large |= is_ignored && s->most > s->newest;
-	if (!is_ignored && o->answered_ns == UINT64_MAX)
-		o->answered_ns = dfuse_now_ns();
+	if (!is_ignored && z->answered_ns == UINT64_MAX)
+		z->answered_ns = dfuse_now_ns();
 	if (!is_ignored && state->setting == NULL)
 		state->setting = size_set_begin_locked(n);
 	node_unlock(n);
@@ -432,29 +687,34 @@ size_check_seek(struct handle *h, struct file_state *state)
 	return call < 0 || call == SYS_lseek ? EINTR : 0;
 }
 
+/* --- short reads --- */
+
 /* The lowest pages count, because the reader waits for those. Their second attempt may be on its
  * way, and a notification for higher pages then overtakes it. */
 static void
 refusal_note_locked(struct opened *o, const struct page_io *load, bool notifies)
 {
+	struct sizing *z = sizing_of(o);
 	const bool counts =
-	    o->overtaken || (uint64_t)load->off <= o->refused_off || o->refused_end == 0;
+	    z->overtaken || (uint64_t)load->off <= z->refused_off || z->refused_end == 0;
 
 	if (counts) {
-		o->refused_off = load->off;
-		o->refused_end = load->off + load->size;
+		z->refused_off = load->off;
+		z->refused_end = load->off + load->size;
 	}
-	o->overtaken = notifies && !counts;
-	o->setter = request_tid();
-	o->set_by_write = false;
-	o->set_ns = dfuse_now_ns();
+	z->overtaken = notifies && !counts;
+	z->setter = request_tid();
+	z->set_by_write = false;
+	z->set_ns = dfuse_now_ns();
 }
 
 static bool
 is_undisturbed_locked(const struct opened *o, const struct page_io *load)
 {
-	return !o->overtaken && o->drop_nr == 0 && !has_page_io_locked(o, PAGE_IO_CACHED) &&
-	       (uint64_t)load->off >= o->refused_off && (uint64_t)load->off < o->refused_end;
+	struct sizing *z = sizing_of(o);
+
+	return !z->overtaken && z->drop_nr == 0 && !has_page_io_locked(o, PAGE_IO_CACHED) &&
+	       (uint64_t)load->off >= z->refused_off && (uint64_t)load->off < z->refused_end;
 }
 
 /* Does dfuse lower the size neither before this handle's reads nor at its open? */
@@ -470,9 +730,9 @@ static bool
 may_be_overtaken_locked(const struct handle *h)
 {
 	const struct node *n = h->node;
-	const uint64_t last_ns = MAX(n->size.shrunk_ns, n->opened->notified_ns);
+	const uint64_t last_ns = MAX(n->size.shrunk_ns, sizing_of(n->opened)->notified_ns);
 
-	return n->opened->drop_nr > 0 ||
+	return sizing_of(n->opened)->drop_nr > 0 ||
 	       (last_ns > h->ready_ns && request_began_ns() < last_ns + APPLY_MS * MS_NS);
 }
 
@@ -499,6 +759,7 @@ short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t e
 			bool *unsure)
 {
 	struct opened *o = h->node->opened;
+	struct sizing *z = sizing_of(o);
 	const bool overtaken = is_unchecked(h) && may_be_overtaken_locked(h);
 	const bool must_succeed =
 	    (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize() && !overtaken;
@@ -511,7 +772,7 @@ short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t e
 		h->node->size.too_large |= !h->direct && is_unchecked(h);
 		return EINTR;
 	}
-	if (!*unsure && o->drop_nr == 0)
+	if (!*unsure && z->drop_nr == 0)
 		h->node->size.most = end;
 	return 0;
 }
@@ -534,7 +795,7 @@ may_be_truncating_locked(const struct opened *o)
 {
 	enum { PATIENCE_S = 10 };
 
-	return (o->call.kind == CALL_TRUNCATES || o->cached_writer_nr == 0) &&
+	return (truncation_holds_lock_locked(o) || o->cached_writer_nr == 0) &&
 	       dfuse_now_ns() < request_began_ns() + PATIENCE_S * SECOND_NS;
 }
 
@@ -543,8 +804,8 @@ may_be_truncating_locked(const struct opened *o)
 static int
 calls_await_locked(struct node *n)
 {
-	const uint64_t wrote_ns = n->opened->wrote_ns;
-	const pid_t writer = n->opened->writer;
+	const uint64_t wrote_ns = recent_writes(n->opened)->wrote_ns;
+	const pid_t writer = recent_writes(n->opened)->writer;
 	int rc;
 
 	node_unlock(n);
@@ -561,16 +822,17 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 	struct node *n = h->node;
 	struct kernel_size *s = &n->size;
 	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(o);
 	uint64_t wrote_ns;
 	bool is_blind;
 	int rc;
 
 	node_lock(n);
-	wrote_ns = o->wrote_ns;
+	wrote_ns = recent_writes(o)->wrote_ns;
 	is_blind = n->vol->d->device == 0 && end < s->most;
 	rc = is_blind ? calls_await_locked(n) : 0;
 	/* A setter may be waiting for a raise, and that for this page. */
-	if (rc == 0 && o->raise_nr == 0)
+	if (rc == 0 && z->raise_nr == 0)
 		rc = setters_await_locked(n);
 	if (rc == 0 && has_grown_locked(n, end, asked_ns))
 		rc = EAGAIN;
@@ -589,14 +851,15 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 		else if (rc == ENOENT)
 			rc = 0;
 		if (rc == 0 && too_large) {
-			o->shrunk = true;
+			z->shrunk = true;
 			if (end > s->newest) /* it overtakes the loads of lower pages */
-				o->notified_ns = dfuse_now_ns();
+				z->notified_ns = dfuse_now_ns();
 			load->setting = size_set_begin_locked(n);
 		}
 	}
-	o->overtaken |= is_blind && (wrote_ns != o->wrote_ns || o->unanswered_nr > 0);
-	o->short_nr += rc == 0;
+	z->overtaken |= is_blind && (wrote_ns != recent_writes(o)->wrote_ns ||
+				     recent_writes(o)->unanswered_nr > 0);
+	z->short_nr += rc == 0;
 	node_unlock(n);
 	if (rc == 0 && unsure)
 		pages_distrust(n);

@@ -17,6 +17,26 @@ enum {
 	NOAPPEND = 0x20, /* RWF_NOAPPEND of Linux 6.9 */
 };
 
+/* The system call for which the mount holds a file's append lock. */
+struct split_call {
+	enum { CALL_NONE, CALL_APPENDS, CALL_TRUNCATES } kind;
+	bool is_busy; /* a request is using the hold */
+	bool is_due;  /* a job has to wait for its end */
+	bool is_last; /* the latest part */
+	uint32_t part_nr, watcher_nr;
+	uint64_t fh;
+	off_t next_off;
+	struct dc_append_hold hold;
+};
+
+struct mechanism split_call_mechanism = {.bytes = sizeof(struct split_call)};
+
+static struct split_call *
+call_of(const struct opened *o)
+{
+	return mechanism_state(o, &split_call_mechanism);
+}
+
 /* A thread may find no path, as after a lazy unmount. The next one tries at this time. */
 static _Atomic uint64_t retry_ns;
 
@@ -33,7 +53,7 @@ reaches_mount(const struct dfuse *d)
 static void
 call_end_locked(struct node *n, bool keeps_end)
 {
-	struct split_call *c = &n->opened->call;
+	struct split_call *c = call_of(n->opened);
 	struct saved_call *saved = call_record(c->fh);
 	struct dc_append_hold hold = c->hold;
 
@@ -68,7 +88,7 @@ split_call_resume_locked(struct handle *h)
 	if (s != NULL && s->kind == SAVED_WRITE)
 		write_chain_resume_locked(h, s);
 	else if (s != NULL && s->kind == SAVED_APPEND)
-		h->node->opened->call = (struct split_call){
+		*call_of(h->node->opened) = (struct split_call){
 		    .kind = CALL_APPENDS, .fh = h->fh, .next_off = s->next_off, .hold.end = s->end};
 }
 
@@ -79,7 +99,7 @@ call_watch(void *arg)
 {
 	struct node *n = arg;
 	struct dfuse *d = n->vol->d;
-	struct split_call *c = &n->opened->call;
+	struct split_call *c = call_of(n->opened);
 
 	node_lock(n);
 	while (c->is_due && !serve_ending(d)) {
@@ -107,7 +127,7 @@ call_watch(void *arg)
 static void
 part_end_locked(struct node *n)
 {
-	struct split_call *c = &n->opened->call;
+	struct split_call *c = call_of(n->opened);
 
 	c->is_busy = false;
 	c->is_due = true;
@@ -116,8 +136,7 @@ part_end_locked(struct node *n)
 	if (c->watcher_nr > 0 || job_start(call_watch, n) != 0)
 		return;
 	c->watcher_nr = 1;
-	n->opened->handle_nr++;
-	n->refs++;
+	node_reopen_locked(n);
 }
 
 void
@@ -126,8 +145,8 @@ split_call_await(const struct handle *h)
 	struct node *n = h->node;
 
 	node_lock(n);
-	if (reaches_mount(n->vol->d) && n->opened->call.fh == h->fh)
-		none_await_locked(&n->lock, &n->opened->call.watcher_nr);
+	if (reaches_mount(n->vol->d) && call_of(n->opened)->fh == h->fh)
+		none_await_locked(&n->lock, &call_of(n->opened)->watcher_nr);
 	node_unlock(n);
 }
 
@@ -205,7 +224,7 @@ int
 append_part_begin(struct handle *h, struct append_part *part)
 {
 	struct node *n = h->node;
-	struct split_call *c = &n->opened->call;
+	struct split_call *c = call_of(n->opened);
 	int rc;
 
 	node_lock(n);
@@ -232,7 +251,7 @@ int
 append_part_end(struct handle *h, const struct append_part *part, off_t at, int rc)
 {
 	struct node *n = h->node;
-	struct split_call *c = &n->opened->call;
+	struct split_call *c = call_of(n->opened);
 
 	if (part->hold == NULL)
 		return rc;
@@ -270,19 +289,24 @@ has_readers_locked(const struct node *n, const struct handle *h)
 }
 
 bool
+truncation_holds_lock_locked(const struct opened *o)
+{
+	return call_of(o)->kind == CALL_TRUNCATES;
+}
+
+bool
 truncation_begin(struct node *n, const struct handle *h, uint64_t size)
 {
 	bool holds = size > 0 && others_may_write(n->vol) && reaches_mount(n->vol->d) &&
 		     !n->vol->cache.delays_all && !dfs_is_delaying(n->obj);
 
 	node_lock(n);
-	holds = holds && has_readers_locked(n, h) && !n->opened->call.is_busy;
+	holds = holds && has_readers_locked(n, h) && !call_of(n->opened)->is_busy;
 	if (holds) {
-		n->opened->call.kind = CALL_TRUNCATES;
-		n->opened->call.is_busy = true;
-		n->opened->call.fh = h != NULL ? h->fh : 0;
-		n->opened->handle_nr++;
-		n->refs++;
+		call_of(n->opened)->kind = CALL_TRUNCATES;
+		call_of(n->opened)->is_busy = true;
+		call_of(n->opened)->fh = h != NULL ? h->fh : 0;
+		node_reopen_locked(n);
 	}
 	node_unlock(n);
 	return holds;
@@ -295,7 +319,7 @@ truncation_end(struct node *n, uint64_t size, int rc)
 	daos_off_t end = size;
 
 	if (rc == 0)
-		rc = dfs_append_held(n->obj, &(d_sg_list_t){0}, &n->opened->call.hold, &end);
+		rc = dfs_append_held(n->obj, &(d_sg_list_t){0}, &call_of(n->opened)->hold, &end);
 	node_lock(n);
 	part_end_locked(n);
 	if (rc != 0)

@@ -28,6 +28,7 @@ void write_note_end(struct handle *h, uint64_t end, int rc);
  * the kernel, and keeps other nodes from lowering it until the kernel has applied the answer. */
 bool truncation_begin(struct node *n, const struct handle *h, uint64_t size);
 uint64_t truncation_end(struct node *n, uint64_t size, int rc);
+bool truncation_holds_lock_locked(const struct opened *o);
 
 bool reaches_mount(const struct dfuse *d);
 /* Does this request end where the kernel splits a write() of one resident buffer? */

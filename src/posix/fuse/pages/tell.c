@@ -5,6 +5,26 @@
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 
+/* Under the node's lock. */
+struct tells {
+	struct list list; /* struct writeback_tell, oldest first */
+	int rc;           /* of one that has failed, until a program hears of it */
+};
+
+static void
+tell_init(void *state, struct node *n)
+{
+	list_init(&((struct tells *)state)->list);
+}
+
+struct mechanism tell_mechanism = {.bytes = sizeof(struct tells), .init = tell_init};
+
+static struct tells *
+tells_of(const struct opened *o)
+{
+	return mechanism_state(o, &tell_mechanism);
+}
+
 /* A small file has told them already, or has recalled them. */
 static bool
 must_tell(const struct node *n)
@@ -19,14 +39,12 @@ written_pages_go_locked(struct node *n, struct deleg_range pages)
 {
 	struct opened *o = n->opened;
 
-	if (o->coherence.filled)
+	if (mapping_has_pages(o))
 		return !interest_keeps_locked(n, pages);
 	if (others_may_write(n->vol) && n->vol->dfs->delegs != NULL && o->reader_nr > 0 &&
 	    !dfs_is_delaying(n->obj))
 		return true;
-	o->coherence.filled = true;
-	interest_begin_locked(n);
-	mapping_track_locked(n, true);
+	mapping_fill_locked(n);
 	return !interest_keeps_locked(n, pages);
 }
 
@@ -46,7 +64,7 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 	node_unlock(n);
 	if (!write->tells)
 		return 0;
-	job_wake(&n->opened->page_ios);
+	job_wake(page_ios(n->opened));
 	rc = drops ? pages_drop_range(n, first, last) : 0;
 	return rc == 0 && tells
 		   ? dfs_obj_tell(n->obj, PAGES_WRITTEN, (struct deleg_range){at, at + write->size})
@@ -66,7 +84,7 @@ writeback_tell_begin(struct node *n, struct writeback_tell *tell, struct deleg_r
 	tell->event = is_exclusive ? PAGES_STORED : PAGES_WRITTEN;
 	node_lock(n);
 	tell->began_ns = dfuse_now_ns();
-	list_push_back(&n->opened->coherence.tells, &tell->link);
+	list_push_back(&tells_of(n->opened)->list, &tell->link);
 	node_unlock(n);
 }
 
@@ -74,19 +92,19 @@ void
 writeback_tell_end(struct node *n, struct writeback_tell *tell)
 {
 	const struct deleg_range range = tell->range;
-	struct coherence *m;
+	struct tells *all;
 	int rc;
 
 	if (tell->began_ns == 0)
 		return;
-	m = &n->opened->coherence;
+	all = tells_of(n->opened);
 	rc = tell->event == PAGES_STORED ? exclusive_announce(n, range)
 					 : dfs_obj_tell(n->obj, tell->event, range);
 	node_lock(n);
-	m->tell_rc = m->tell_rc ?: rc;
+	all->rc = all->rc ?: rc;
 	list_del(&tell->link);
 	node_unlock(n);
-	job_wake(&m->tells);
+	job_wake(&all->list);
 	node_close(n);
 }
 
@@ -94,14 +112,14 @@ static int
 tells_await_locked(struct node *n)
 {
 	const uint64_t began_ns = dfuse_now_ns();
-	struct coherence *m = &n->opened->coherence;
+	struct tells *all = tells_of(n->opened);
 	const struct writeback_tell *tell;
 	int rc = 0;
 
-	while (rc == 0 && (tell = list_first(&m->tells, struct writeback_tell, link)) != NULL &&
+	while (rc == 0 && (tell = list_first(&all->list, struct writeback_tell, link)) != NULL &&
 	       tell->began_ns <= began_ns) {
 		node_unlock(n);
-		rc = job_await(&m->tells);
+		rc = job_await(&all->list);
 		node_lock(n);
 	}
 	return rc;
@@ -119,14 +137,14 @@ writeback_tells_outlast(struct node *n)
 int
 writeback_tells_await(struct node *n)
 {
-	struct coherence *m = &n->opened->coherence;
+	struct tells *all = tells_of(n->opened);
 	int rc;
 
 	node_lock(n);
 	rc = tells_await_locked(n);
-	if (rc == 0 && m->tell_rc != 0) {
+	if (rc == 0 && all->rc != 0) {
 		rc = EIO;
-		m->tell_rc = 0;
+		all->rc = 0;
 	}
 	node_unlock(n);
 	return rc;

@@ -20,6 +20,28 @@ enum {
 	GROWTH_BESIDE_MS = 5, /* the wait for a size that a call of this node may hold up */
 };
 
+/* Under the node's lock. */
+struct told {
+	_Atomic uint32_t nr;         /* changes of other nodes since the last load */
+	struct list followed;        /* struct followed_write */
+	uint64_t grown_to, grown_ns; /* the size after another node's change, and when asked */
+	bool growing;                /* a job gives that to the kernel */
+};
+
+static void
+told_init(void *state, struct node *n)
+{
+	list_init(&((struct told *)state)->followed);
+}
+
+struct mechanism told_mechanism = {.bytes = sizeof(struct told), .init = told_init};
+
+static struct told *
+told_of(const struct opened *o)
+{
+	return mechanism_state(o, &told_mechanism);
+}
+
 /* A notification could wait for a request that only a successor will read, and that could then not
  * start. The successor checks the pages instead. */
 static int
@@ -48,7 +70,7 @@ holder_find_locked(const struct page_range *range, struct page_range *ret_held)
 	struct page_io *found = NULL;
 	struct list *pos;
 
-	list_for_each (pos, &range->node->opened->page_ios) {
+	list_for_each (pos, page_ios(range->node->opened)) {
 		struct page_io *pio = list_entry(pos, struct page_io, link);
 		const uint64_t end = pio->off + pio->size;
 		const uint64_t last = (end - 1) / page_bytes * page_bytes;
@@ -148,13 +170,13 @@ static int
 growth_ask(struct node *n, daos_size_t *ret_size)
 {
 	const uint64_t asked_ns = dfuse_now_ns();
-	struct coherence *m = &n->opened->coherence;
+	struct told *told = told_of(n->opened);
 	const int rc = dfs_obj_size(n->obj, ret_size);
 
 	node_lock(n);
-	if (rc == 0 && asked_ns > m->grown_ns) {
-		m->grown_to = *ret_size;
-		m->grown_ns = asked_ns;
+	if (rc == 0 && asked_ns > told->grown_ns) {
+		told->grown_to = *ret_size;
+		told->grown_ns = asked_ns;
 	}
 	node_unlock(n);
 	return rc;
@@ -182,17 +204,17 @@ static void
 growth_run(void *arg)
 {
 	struct node *n = arg;
-	struct coherence *m = &n->opened->coherence;
+	struct told *told = told_of(n->opened);
 
 	node_lock(n);
-	for (uint64_t applied_ns = 0; applied_ns != m->grown_ns;) {
-		applied_ns = m->grown_ns;
-		if (growth_apply_locked(n, m->grown_to, applied_ns) != 0)
+	for (uint64_t applied_ns = 0; applied_ns != told->grown_ns;) {
+		applied_ns = told->grown_ns;
+		if (growth_apply_locked(n, told->grown_to, applied_ns) != 0)
 			break;
 	}
-	m->growing = false;
+	told->growing = false;
 	node_unlock(n);
-	job_wake(&n->opened->raised_to);
+	job_wake(&told->growing);
 	node_close(n);
 }
 
@@ -202,7 +224,7 @@ last_page_is_loading_locked(const struct opened *o, uint64_t size)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &o->page_ios) {
+	list_for_each (pos, page_ios(o)) {
 		const struct page_io *pio = list_entry(pos, const struct page_io, link);
 
 		if (pio->kind == PAGE_IO_LOAD && pio->off + pio->size >= size)
@@ -217,10 +239,12 @@ growth_await_locked(struct node *n, uint64_t size, bool in_load)
 {
 	const uint64_t began_ns = dfuse_now_ns();
 	struct opened *o = n->opened;
+	struct told *told = told_of(o);
 
-	while (o->coherence.growing && o->raised_to < size) {
-		const bool is_beside = o->setter_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED) ||
-				       o->coherence.exclusive.taking_nr > 0 ||
+	while (told->growing && raised_to_locked(o) < size) {
+		const bool is_beside = has_setter_locked(o) ||
+				       has_page_io_locked(o, PAGE_IO_CACHED) ||
+				       exclusive_is_taking_locked(o) ||
 				       (in_load && last_page_is_loading_locked(o, size));
 		const uint64_t wait_ns = is_beside ? GROWTH_BESIDE_MS * MS_NS : SECOND_NS;
 		int rc;
@@ -228,7 +252,7 @@ growth_await_locked(struct node *n, uint64_t size, bool in_load)
 		if (dfuse_now_ns() >= began_ns + wait_ns)
 			return;
 		node_unlock(n);
-		rc = job_wait(&o->raised_to, GROWTH_POLL_NS);
+		rc = job_wait(&told->growing, GROWTH_POLL_NS);
 		node_lock(n);
 		if (rc != 0)
 			return;
@@ -239,6 +263,7 @@ void
 size_follow(struct node *n, bool in_load)
 {
 	struct opened *o = n->opened;
+	struct told *told = told_of(o);
 	daos_size_t size;
 
 	if (growth_ask(n, &size) != 0)
@@ -246,11 +271,10 @@ size_follow(struct node *n, bool in_load)
 	node_lock(n);
 	if (size > (in_load ? roundup(n->size.least, getpagesize()) : n->size.least) &&
 	    !(in_load && last_page_is_loading_locked(o, size))) {
-		if (!o->coherence.growing && job_start(growth_run, n) == 0) {
-			o->coherence.growing = true;
-			o->raised_to = MIN(o->raised_to, n->size.least);
-			o->handle_nr++;
-			n->refs++;
+		if (!told->growing && job_start(growth_run, n) == 0) {
+			told->growing = true;
+			raises_forget_locked(n);
+			node_reopen_locked(n);
 		}
 		growth_await_locked(n, size, in_load);
 	}
@@ -269,6 +293,12 @@ size_follow_cut(struct node *n, uint64_t size)
 
 /* --- nodes that do not use their pages --- */
 
+void
+told_note_load(struct opened *o)
+{
+	told_of(o)->nr = 0;
+}
+
 /* The kernel makes a page dirty when it pins it for a transfer, so a file without any writeback
  * after a flush has no such page. The flush may wait for other nodes, and so is a job. */
 static void
@@ -276,10 +306,11 @@ unstored_discard(void *arg)
 {
 	struct node *n = arg;
 	struct opened *o = n->opened;
+	struct told *told = told_of(o);
 
 	if (mapping_flush(n) == 0) {
 		writebacks_await(n->vol->d);
-		if (o->written_back_ns == 0 && o->coherence.told_nr >= IDLE_TOLD_NR)
+		if (recent_writes(o)->written_back_ns == 0 && told->nr >= IDLE_TOLD_NR)
 			pages_discard(n);
 	}
 	node_close(n);
@@ -291,35 +322,42 @@ static bool
 is_idle(struct node *n, bool extends_elsewhere)
 {
 	struct opened *o = n->opened;
-	const bool only_writes = o->wrote_ns != 0 && o->written_back_ns == 0;
+	const bool only_writes =
+	    recent_writes(o)->wrote_ns != 0 && recent_writes(o)->written_back_ns == 0;
 	const bool is_cheap = only_writes && extends_elsewhere && interest_bytes(n) <= FEW_BYTES;
-	const uint32_t told_nr = o->coherence.told_nr += is_cheap ? IDLE_TOLD_NR / FEW_TOLD_NR : 1;
+	const uint32_t told_nr = told_of(o)->nr += is_cheap ? IDLE_TOLD_NR / FEW_TOLD_NR : 1;
 
 	if (told_nr < IDLE_TOLD_NR)
 		return false;
 	if (o->mapper_nr == 0 || only_writes)
 		return true;
-	if (told_nr % IDLE_TOLD_NR == 0 && o->written_back_ns == 0 && n->vol->d->device != 0 &&
-	    n->vol->d->leaving == LEAVING_NOT && job_start(unstored_discard, n) == 0)
+	if (told_nr % IDLE_TOLD_NR == 0 && recent_writes(o)->written_back_ns == 0 &&
+	    n->vol->d->device != 0 && n->vol->d->leaving == LEAVING_NOT &&
+	    job_start(unstored_discard, n) == 0)
 		node_open(n);
 	return false;
 }
 
 /* --- changes --- */
 
+const struct list *
+followed_writes_locked(const struct opened *o)
+{
+	return &told_of(o)->followed;
+}
+
 static void
 change_follow(struct node *n, struct deleg_range range, enum pages_event event, bool is_elsewhere)
 {
 	struct followed_write write = {.range = range};
 
-	n->opened->coherence.changed_ns = dfuse_now_ns();
-	ahead_drop(n);
-	if (!n->opened->coherence.filled)
+	mapping_note_change(n);
+	if (!mapping_has_pages(n->opened))
 		return;
 	list_init(&write.link);
 	node_lock(n);
 	if (event == PAGES_WRITTEN)
-		list_push_back(&n->opened->coherence.followed, &write.link);
+		list_push_back(&told_of(n->opened)->followed, &write.link);
 	node_unlock(n);
 	if (range.end == UINT64_MAX)
 		interest_cut(n, range.off);

@@ -21,7 +21,7 @@ enum {
 
 /* Under the node's lock. */
 struct write_chain {
-	struct list link; /* in write_chains of struct opened, newest first */
+	struct list link; /* in struct chains */
 	uint64_t fh;
 	pid_t tid;
 	off_t off, end;
@@ -33,6 +33,27 @@ struct write_chain {
 	bool is_watched; /* a job finds out when its call has ended */
 	bool is_broken;
 };
+
+struct chains {
+	struct list list;    /* newest first */
+	uint32_t change_nr;  /* how often a request has joined or left one */
+	uint32_t passing_nr; /* threads of dfuse that wait for the end of their calls */
+	bool is_watching;
+};
+
+static void
+chains_init(void *state, struct node *n)
+{
+	list_init(&((struct chains *)state)->list);
+}
+
+struct mechanism chains_mechanism = {.bytes = sizeof(struct chains), .init = chains_init};
+
+static struct chains *
+chains_of(const struct opened *o)
+{
+	return mechanism_state(o, &chains_mechanism);
+}
 
 /* --- the end of a call --- */
 
@@ -52,7 +73,7 @@ write_chains_end_locked(struct node *n)
 {
 	struct list *pos, *next;
 
-	list_for_each_safe (pos, next, &n->opened->write_chains) {
+	list_for_each_safe (pos, next, &chains_of(n->opened)->list) {
 		struct write_chain *c = list_entry(pos, struct write_chain, link);
 
 		if (c->member_nr == 0)
@@ -65,7 +86,7 @@ has_watched_locked(const struct opened *o)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &o->write_chains) {
+	list_for_each (pos, &chains_of(o)->list) {
 		const struct write_chain *c = list_entry(pos, const struct write_chain, link);
 
 		if (c->is_watched && c->member_nr == 0)
@@ -78,17 +99,17 @@ has_watched_locked(const struct opened *o)
 static bool
 calls_await_locked(struct node *n, uint64_t until_ns)
 {
-	struct opened *o = n->opened;
-	const uint32_t chained_nr = o->chained_nr;
+	struct chains *all = chains_of(n->opened);
+	const uint32_t change_nr = all->change_nr;
 	bool has_passed;
 
-	o->passing_nr++;
+	all->passing_nr++;
 	node_unlock(n);
 	has_passed = inode_lock_pass(n, 0, until_ns) == 0;
 	node_lock(n);
-	o->passing_nr--;
-	job_wake(&o->passing_nr);
-	if (has_passed && chained_nr == o->chained_nr)
+	all->passing_nr--;
+	job_wake(&all->passing_nr);
+	if (has_passed && change_nr == all->change_nr)
 		write_chains_end_locked(n);
 	return has_passed;
 }
@@ -99,20 +120,21 @@ chains_watch(void *arg)
 {
 	struct node *n = arg;
 	struct opened *o = n->opened;
+	struct chains *all = chains_of(o);
 	bool goes_on = true;
 
 	node_lock(n);
 	while (goes_on && has_watched_locked(o)) {
-		const uint32_t chained_nr = o->chained_nr;
+		const uint32_t change_nr = all->change_nr;
 
 		node_unlock(n);
 		goes_on =
-		    job_wait(&o->chained_nr, WATCH_MS * MS_NS) == 0 && !serve_ending(n->vol->d);
+		    job_wait(&all->change_nr, WATCH_MS * MS_NS) == 0 && !serve_ending(n->vol->d);
 		node_lock(n);
-		if (goes_on && chained_nr == o->chained_nr && has_watched_locked(o))
+		if (goes_on && change_nr == all->change_nr && has_watched_locked(o))
 			goes_on = calls_await_locked(n, UINT64_MAX);
 	}
-	o->watches_chains = false;
+	all->is_watching = false;
 	node_unlock(n);
 	node_close(n);
 }
@@ -125,7 +147,7 @@ write_chains_close(struct handle *h, bool is_last)
 	struct list *pos, *next;
 
 	node_lock(n);
-	list_for_each_safe (pos, next, &n->opened->write_chains) {
+	list_for_each_safe (pos, next, &chains_of(n->opened)->list) {
 		struct write_chain *c = list_entry(pos, struct write_chain, link);
 
 		if (c->fh == h->fh && c->member_nr == 0 &&
@@ -135,7 +157,7 @@ write_chains_close(struct handle *h, bool is_last)
 	if (!is_last && has_watched_locked(n->opened))
 		calls_await_locked(n, dfuse_now_ns() + SECOND_NS);
 	if (!is_last)
-		none_await_locked(&n->lock, &n->opened->passing_nr);
+		none_await_locked(&n->lock, &chains_of(n->opened)->passing_nr);
 	node_unlock(n);
 }
 
@@ -180,7 +202,7 @@ chain_find_locked(const struct handle *h, const struct chained_write *w)
 	struct list *pos, *next;
 	uint32_t idle_nr = 0;
 
-	list_for_each_safe (pos, next, &h->node->opened->write_chains) {
+	list_for_each_safe (pos, next, &chains_of(h->node->opened)->list) {
 		struct write_chain *c = list_entry(pos, struct write_chain, link);
 
 		if (found == NULL && c->fh == h->fh && c->tid == request_tid() && is_adjacent(c, w))
@@ -201,7 +223,7 @@ chain_create_locked(const struct handle *h, pid_t tid, off_t off)
 		return NULL;
 	*c = (struct write_chain){
 	    .fh = h->fh, .tid = tid, .off = off, .stored.since = MAX(dc_epoch_seen(), 1)};
-	list_push_front(&h->node->opened->write_chains, &c->link);
+	list_push_front(&chains_of(h->node->opened)->list, &c->link);
 	return c;
 }
 
@@ -228,7 +250,7 @@ write_chain_join(struct handle *h, struct chained_write *w)
 	if (c != NULL) {
 		c->off = MIN(c->off, w->off);
 		c->member_nr++;
-		n->opened->chained_nr++;
+		chains_of(n->opened)->change_nr++;
 	}
 	node_unlock(n);
 	w->chain = c;
@@ -267,12 +289,12 @@ write_chain_leave(struct handle *h, const struct chained_write *w, int rc)
 {
 	struct write_chain *c = w->chain;
 	struct node *n = h->node;
-	struct opened *o = n->opened;
+	struct chains *all = chains_of(n->opened);
 
 	if (c == NULL)
 		return;
 	node_lock(n);
-	o->chained_nr++;
+	all->change_nr++;
 	if (rc == 0) {
 		stored_note_locked(h, w); /* it may have been delayed */
 		call_save_locked(h, (struct saved_call){.kind = SAVED_WRITE,
@@ -286,10 +308,9 @@ write_chain_leave(struct handle *h, const struct chained_write *w, int rc)
 	    (rc != 0 || c->is_broken ||
 	     (!w->is_cached && w->size < IL_APPEND_PAGES && w->off + (off_t)w->size == c->end))) {
 		chain_free_locked(c);
-	} else if (c->is_watched && !o->watches_chains && job_start(chains_watch, n) == 0) {
-		o->watches_chains = true;
-		o->handle_nr++;
-		n->refs++;
+	} else if (c->is_watched && !all->is_watching && job_start(chains_watch, n) == 0) {
+		all->is_watching = true;
+		node_reopen_locked(n);
 	}
 	node_unlock(n);
 }

@@ -26,6 +26,19 @@ struct writeback {
 	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
 };
 
+/* Under the node's lock. */
+struct conflicts {
+	uint32_t nr; /* writebacks that have failed for a write of another node */
+};
+
+struct mechanism writeback_mechanism = {.bytes = sizeof(struct conflicts)};
+
+static struct conflicts *
+conflicts_of(const struct opened *o)
+{
+	return mechanism_state(o, &writeback_mechanism);
+}
+
 /* Returns the bytes and zeros beyond the end, for free(). */
 static int
 stored_read(struct handle *h, off_t off, size_t bytes, char **ret_stored)
@@ -67,7 +80,7 @@ mapper_open(struct handle *h)
 		return rc;
 	n->unrecorded = false;
 	node_lock(n);
-	if (io_nr == n->opened->bypass.page_io_nr && list_empty(&n->opened->page_ios)) {
+	if (io_nr == n->opened->bypass.page_io_nr && list_empty(page_ios(n->opened))) {
 		holes_forget_locked(n);
 		interest_begin_locked(n);
 	}
@@ -119,7 +132,7 @@ outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len)
 		return 0;
 	node_lock(n);
 	is_mapped = n->opened->mapper_nr > 0;
-	list_for_each (pos, &n->opened->page_ios) {
+	list_for_each (pos, page_ios(n->opened)) {
 		const struct page_io *pio = list_entry(pos, const struct page_io, link);
 		const struct deleg_range range = {pio->off, pio->off + pio->size};
 
@@ -260,7 +273,7 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 	const struct list *pos;
 
 	node_lock(n);
-	list_for_each (pos, &n->opened->coherence.followed) {
+	list_for_each (pos, followed_writes_locked(n->opened)) {
 		const struct deleg_range range =
 		    list_entry(pos, const struct followed_write, link)->range;
 
@@ -313,7 +326,7 @@ conflict_tell(struct node *n, off_t off)
 	bool is_first;
 
 	node_lock(n);
-	is_first = n->opened->conflict_nr++ == 0;
+	is_first = conflicts_of(n->opened)->nr++ == 0;
 	node_unlock(n);
 	if (!is_first)
 		return;
@@ -376,6 +389,12 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
 }
 
+void
+conflicts_forget_locked(struct handle *h)
+{
+	h->conflict_nr = conflicts_of(h->node->opened)->nr;
+}
+
 /* The kernel reports it to every msync() and fsync(), but only to the first close() on the node. */
 int
 conflict_report(struct handle *h)
@@ -385,8 +404,8 @@ conflict_report(struct handle *h)
 	if ((h->flags & O_ACCMODE) != O_RDWR)
 		return 0;
 	node_lock(h->node);
-	is_new = h->conflict_nr != h->node->opened->conflict_nr;
-	h->conflict_nr = h->node->opened->conflict_nr;
+	is_new = h->conflict_nr != conflicts_of(h->node->opened)->nr;
+	conflicts_forget_locked(h);
 	node_unlock(h->node);
 	return is_new ? EIO : 0;
 }

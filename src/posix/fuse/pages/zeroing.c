@@ -16,7 +16,7 @@ enum { APPLIED_MAX = 32 }; /* the last of them also stands for all further answe
 
 /* An answer with a size that may be smaller than the kernel's. */
 struct zeroing {
-	struct list link; /* in zeroings of struct opened */
+	struct list link; /* of its file's */
 	struct node *node;
 	uint64_t size;       /* SIZE_UNKNOWN: any */
 	uint64_t applied_ns; /* 0: its job still waits for that */
@@ -26,6 +26,30 @@ struct zeroing {
 	bool watched; /* its job still uses it */
 };
 
+static void
+zeroing_init(void *state, struct node *n)
+{
+	list_init(state);
+}
+
+static void
+zeroing_fini(void *state)
+{
+	struct list *pos, *next, *zeroings = state;
+
+	list_for_each_safe (pos, next, zeroings)
+		free(list_entry(pos, struct zeroing, link));
+}
+
+struct mechanism zeroing_mechanism = {
+    .bytes = sizeof(struct list), .init = zeroing_init, .fini = zeroing_fini};
+
+static struct list *
+zeroings_of(const struct opened *o)
+{
+	return mechanism_state(o, &zeroing_mechanism);
+}
+
 /* Only a write or a free lock ends the suspicion, because a writer can stand still for any time. */
 static void
 prune_locked(struct opened *o)
@@ -34,7 +58,7 @@ prune_locked(struct opened *o)
 	struct list *pos, *next;
 	int nr = 0;
 
-	list_for_each_safe (pos, next, &o->zeroings) {
+	list_for_each_safe (pos, next, zeroings_of(o)) {
 		struct zeroing *z = list_entry(pos, struct zeroing, link);
 
 		if (z->watched)
@@ -93,9 +117,8 @@ zeroing_begin_locked(struct node *n, uint64_t size)
 		return;
 	}
 	*z = (struct zeroing){.node = n, .size = size, .tid = request_tid(), .watched = true};
-	list_push_back(&n->opened->zeroings, &z->link);
-	n->opened->handle_nr++;
-	n->refs++;
+	list_push_back(zeroings_of(n->opened), &z->link);
+	node_reopen_locked(n);
 }
 
 void
@@ -105,7 +128,7 @@ zeroing_note_writer(struct node *n)
 
 	node_lock(n);
 	if (n->opened != NULL) {
-		list_for_each (pos, &n->opened->zeroings) {
+		list_for_each (pos, zeroings_of(n->opened)) {
 			struct zeroing *z = list_entry(pos, struct zeroing, link);
 
 			z->later_writer = z->applied_ns != 0 ? request_tid() : 0;
@@ -155,7 +178,7 @@ zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len)
 
 	node_lock(n);
 	prune_locked(n->opened);
-	list_for_each (pos, &n->opened->zeroings) {
+	list_for_each (pos, zeroings_of(n->opened)) {
 		struct zeroing *z = list_entry(pos, struct zeroing, link);
 
 		z->harmless |= has_begun_later(z, tid);
@@ -167,13 +190,4 @@ zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len)
 	}
 	node_unlock(n);
 	return rc;
-}
-
-void
-zeroings_free(struct opened *o)
-{
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &o->zeroings)
-		free(list_entry(pos, struct zeroing, link));
 }
