@@ -16,8 +16,12 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/loss.h"
 #include "posix/fuse/request.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 
 enum {
 	PROCESSES_MAX = 64,

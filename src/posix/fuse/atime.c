@@ -2,6 +2,7 @@
 #include "posix/fuse/atime.h"
 
 #include "client/dfs/atime/atime.h"
+#include "posix/fuse/serve.h"
 
 enum { TICK_MS = 500 };
 

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_ATIME_H
 #define POSIX_FUSE_ATIME_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 /* Record that a program has opened the file with these flags, or reads the link. */
 void access_note(struct volume *vol, dfs_obj_t *obj, int flags);

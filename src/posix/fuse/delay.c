@@ -2,8 +2,13 @@
 #include <fcntl.h>
 
 #include "posix/fuse/callers/charge.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/loss.h"
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/tend.h"
 
 static int
 host_start(void *host, void (*fn)(void *arg), void *arg)

@@ -4,6 +4,8 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/names/path_walk.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 
 static int
 host_start(void *host, void (*fn)(void *arg), void *arg)

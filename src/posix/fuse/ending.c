@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { PATIENCE_S = 15 };

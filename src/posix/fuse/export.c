@@ -3,7 +3,8 @@
  * by looking up "." under that id, and compares the generation. It then connects a directory to the
  * root by looking up "..".
  */
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
 
 enum { STORE_DELAY_MS = 200 };
 

@@ -13,7 +13,7 @@
 
 #include "client/cont/adopt.h"
 #include "client/dfs/mount/resume.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/volume.h"
 
 enum { POOL, CONT, DFS, HANDLE_NR, HANDLE_BYTES_MAX = 16 << 20 };
 

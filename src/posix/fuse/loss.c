@@ -9,6 +9,8 @@
 
 #include "client/dfs/core/snapshots.h"
 #include "client/duns/usage.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { COMMAND_BYTES = 4 * PATH_MAX + 64 };

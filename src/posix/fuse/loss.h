@@ -6,7 +6,7 @@
 #ifndef POSIX_FUSE_LOSS_H
 #define POSIX_FUSE_LOSS_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/volume.h"
 
 /* A delayed change of this path is lost, so refuse further ones. */
 void loss_add(struct volume *vol, const char *path);

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "base/hash.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/names/gone.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pressure.h"
 #include "posix/fuse/takeover/takeover.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/ops/ops.h"
 
 static struct mechanism *const mechanisms[] = {
     &ahead_mechanism,     &chains_mechanism,       &coherence_mechanism,  &eof_hole_mechanism,

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_OPENED_H
 #define POSIX_FUSE_OPENED_H
 
-#include "posix/fuse/bypass/bypass.h"
+#include "posix/fuse/dfuse.h"
 
 /* It changes under the node's lock. The states of all mechanisms follow it in memory. */
 struct opened {

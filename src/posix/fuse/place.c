@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 /* The names are those that the kernel was last given. It never looks up the directory of a bind
  * or a working directory again, so they may lead to another directory by now. */

@@ -10,6 +10,8 @@
 #include "client/dfs/inode/keep.h"
 #include "client/lib/opens.h"
 #include "posix/fuse/atime.h"
+#include "posix/fuse/handle.h"
+#include "posix/fuse/serve.h"
 
 enum {
 	LONG_OPEN_S = 3600,

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_RENEW_H
 #define POSIX_FUSE_RENEW_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/volume.h"
 
 /* Call before a program gets a new handle, which must be in the mount's table already. */
 void renewals_begin(struct volume *vol);

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_REQUEST_H
 #define POSIX_FUSE_REQUEST_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/handle.h"
 
 enum { OPCODE_TMPFILE = 51 }; /* older headers lack it */
 

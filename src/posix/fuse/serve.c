@@ -24,14 +24,18 @@
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/object/caller.h"
 #include "client/lib/interfaces.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/calls.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/names/second_id.h"
 #include "posix/fuse/request.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/tend.h"
 
 /* The kernel orders an answer before the requests that it causes, which ThreadSanitizer cannot see.
  */

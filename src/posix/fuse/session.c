@@ -11,7 +11,8 @@
 
 #include <daos/common.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { NAME_BYTES = DFS_MAX_NAME + 1, TENDED_MAX = 16 };

@@ -8,7 +8,10 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pressure.h"
 #include "posix/fuse/renew.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/fuse/tend.h"
 
 enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30 };
 

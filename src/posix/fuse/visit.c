@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/handle.h"
 
 struct visit {
 	void (*node_fn)(struct node *n, void *arg);

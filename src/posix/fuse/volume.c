@@ -13,9 +13,11 @@
 #include "base/hash.h"
 #include "client/core/advice.h"
 #include "client/dfs/names/cont_link.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/delay.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/tend.h"
 
 enum { INO_BITS_SHIFT = 52, ERR_BYTES = 256 };
 

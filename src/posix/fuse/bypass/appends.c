@@ -11,7 +11,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/handle.h"
+#include "posix/fuse/serve.h"
 
 enum { PAUSE_MIN_NS = 100000, PAUSE_MAX_NS = 10000000 };
 

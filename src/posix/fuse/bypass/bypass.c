@@ -7,8 +7,10 @@
 #include "client/duns/place.h"
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/intercept_job.h"
 

@@ -8,8 +8,11 @@
 
 #include "base/hash.h"
 #include "client/dfs/inode/set_id.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 /* The records are scattered, so that threads with different files share no cache line. The range

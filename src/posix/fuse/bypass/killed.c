@@ -15,7 +15,10 @@
 
 #include "base/invariant.h"
 #include "client/dfs/data/abandon.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 
 /* The process cannot end before its close is answered. The cut goes on after this time. */
 enum { CLOSE_S = 15, POLL_MS = 5 };

@@ -14,6 +14,9 @@
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/lib/directory.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/tend.h"
 
 enum {
 	BRIEF_MS = NAME_MS + TICKS_MS,

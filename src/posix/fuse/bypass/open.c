@@ -8,7 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/tend.h"
 
 #define CHECK_S 0.01 /* for the kernel's check of the permissions */
 

@@ -16,8 +16,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/start/start.h"
 
 /*

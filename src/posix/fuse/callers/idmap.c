@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "posix/fuse/callers/caller.h"
+
 bool
 caller_shares_namespace(pid_t tid, const char *kind)
 {

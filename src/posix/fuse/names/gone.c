@@ -5,7 +5,9 @@
  * reach the program. For a while, every lookup of that name therefore keeps its file open, whoever
  * asks and in whichever directory.
  */
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/names/gone.h"
+#include "posix/fuse/node.h"
+#include "posix/fuse/serve.h"
 
 enum { CONTESTED_S = 10 };
 

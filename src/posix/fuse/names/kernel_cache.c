@@ -22,6 +22,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/serve.h"
 #include "proto/leases.h"
 
 enum {

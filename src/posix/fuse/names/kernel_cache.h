@@ -7,7 +7,7 @@
 #ifndef POSIX_FUSE_KERNEL_CACHE_H
 #define POSIX_FUSE_KERNEL_CACHE_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 enum {
 	APPLY_MS = 100, /* a thread that keeps running has taken its answer by then */

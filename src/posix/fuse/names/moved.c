@@ -23,6 +23,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
+
 enum { WALK_NR = 16, BLOCKED_MS = 100, WALK_S = 10 };
 
 /* The lookups of one thread of dfuse. */

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_MOVED_H
 #define POSIX_FUSE_MOVED_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 /* Call before a lookup shows the directory n as name in dir, even if it then refuses to. */
 void moved_check(struct node *n, struct node *dir, const char *name);

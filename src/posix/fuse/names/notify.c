@@ -24,8 +24,9 @@
 #include <unistd.h>
 
 #include "base/os/compat.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { STOP_POLL_NS = 250000 };

@@ -10,6 +10,9 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/serve.h"
+
 /* None of these is the number of a stat() for a 32-bit program. */
 static const long calls_without_attrs[] = {
 #if defined(__x86_64__)

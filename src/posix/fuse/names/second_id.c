@@ -22,6 +22,7 @@
 #include <string.h>
 
 #include "posix/fuse/names/moved.h"
+#include "posix/fuse/ops/ops.h"
 
 enum { SLOT_NR = 4096 };
 #define SECOND_ID_BITS 0xffffffff00000000ULL

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_SECOND_ID_H
 #define POSIX_FUSE_SECOND_ID_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 /* Answer a lookup that has found n, if the kernel must not get the id of n. Returns whether it has.
  * The caller keeps its reference. */

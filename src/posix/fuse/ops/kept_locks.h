@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_OPS_KEPT_LOCKS_H
 #define POSIX_FUSE_OPS_KEPT_LOCKS_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 enum { KEEP_CHECK_MS = 100 };
 

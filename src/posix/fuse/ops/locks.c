@@ -19,8 +19,13 @@
 #include <daos/common.h>
 
 #include "client/object/sharing/obj_lock.h"
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/ops/kept_locks.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum {

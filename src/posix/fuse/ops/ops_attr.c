@@ -5,13 +5,18 @@
 #include "client/dfs/inode/execution.h"
 #include "client/dfs/inode/set_id.h"
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/delay.h"
+#include "posix/fuse/names/gone.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/names/moved.h"
 #include "posix/fuse/names/second_id.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/names/path_walk.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/tend.h"
 
 enum {
 	SETTLED_MS = 100, /* a directory's time stamp covers the changes of its tick */

@@ -9,8 +9,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/ops/sorted_names.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { PAGE_NR = 128, DOT_NR = 2, FORGET_BYTES = 16 << 10 };

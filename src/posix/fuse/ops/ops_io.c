@@ -10,7 +10,10 @@
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/loss.h"
+#include "posix/fuse/names/gone.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
@@ -18,8 +21,11 @@
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/pages/write_chain.h"
 #include "posix/fuse/renew.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/callers/charge.h"
+#include "posix/fuse/tend.h"
 
 static bool
 writes(int flags)

@@ -7,16 +7,22 @@
 #include <unistd.h>
 
 #include "client/dfs/inode/execution.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/delay.h"
+#include "posix/fuse/names/gone.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/names/moved.h"
 #include "posix/fuse/names/second_id.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/start/start.h"
+#include "posix/fuse/tend.h"
 
 /* oid is what the entry has, which for a link to another container is not n. */
 static void

@@ -3,12 +3,17 @@
 #include <sys/param.h>
 
 #include "posix/fuse/callers/charge.h"
+#include "posix/fuse/delay.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/page_io.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/parts.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/pages/write_chain.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/tend.h"
 
 struct write_request {
 	fuse_req_t req;

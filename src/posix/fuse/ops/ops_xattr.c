@@ -3,9 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/delay.h"
+#include "posix/fuse/names/gone.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/serve.h"
 
 static bool
 is_acl(const char *name)

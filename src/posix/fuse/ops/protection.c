@@ -8,7 +8,10 @@
 #include <string.h>
 
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/delay.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 /* How one pair of ioctls passes the flags, which are the first word of its argument. */
 struct form {

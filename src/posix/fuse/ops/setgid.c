@@ -9,8 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/ops/ops.h"
 
 /* The root of a user namespace has capabilities, but not over these files. */
 static bool

@@ -5,7 +5,7 @@
 #ifndef POSIX_FUSE_SORTED_NAMES_H
 #define POSIX_FUSE_SORTED_NAMES_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 struct sorted_names {
 	struct dfs_listing *listing;

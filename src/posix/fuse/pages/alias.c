@@ -13,7 +13,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/start/start.h"
 
 enum { KEEP_S = 60, PREFIX_BYTES = 32 };

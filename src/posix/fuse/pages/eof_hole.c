@@ -10,7 +10,9 @@
 #include <sys/param.h>
 #include <sys/syscall.h>
 
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 struct mechanism eof_hole_mechanism = {.bytes = sizeof(struct deleg_range)};
 

@@ -14,7 +14,9 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 /* The last requests of a thread about one file. Threads that dfuse cannot see count as one. */
 struct history {

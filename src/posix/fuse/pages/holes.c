@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include "client/dfs/data/seek.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/range_set.h"
+#include "posix/fuse/serve.h"
 
 /* Under the node's lock. */
 struct holes {

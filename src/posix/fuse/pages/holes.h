@@ -9,6 +9,7 @@
 #ifndef POSIX_FUSE_PAGES_HOLES_H
 #define POSIX_FUSE_PAGES_HOLES_H
 
+#include "posix/fuse/handle.h"
 #include "posix/fuse/pages/page_io.h"
 
 /* Record a load, before its answer. */

@@ -9,6 +9,7 @@
 #ifndef POSIX_FUSE_PAGES_INTEREST_H
 #define POSIX_FUSE_PAGES_INTEREST_H
 
+#include "posix/fuse/node.h"
 #include "posix/fuse/pages/page_io.h"
 
 /* Call when the node is about to get its first pages. */

@@ -16,8 +16,11 @@
 #include <unistd.h>
 
 #include "base/os/compat.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 enum {
 	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */

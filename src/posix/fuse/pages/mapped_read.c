@@ -13,8 +13,11 @@
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
 
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 enum { PIECE_NR = 32 };
 

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 enum {
 	COPIES_MAX = 32,

@@ -8,6 +8,7 @@
 #ifndef POSIX_FUSE_ORIGINALS_H
 #define POSIX_FUSE_ORIGINALS_H
 
+#include "posix/fuse/node.h"
 #include "posix/fuse/takeover/state.h"
 
 /* Return the hash of a whole page, which is never 0. */

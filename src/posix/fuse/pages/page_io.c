@@ -6,7 +6,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 /* Under the node's lock. */
 struct traffic {

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_PAGE_IO_H
 #define POSIX_FUSE_PAGE_IO_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 enum page_io_kind {
 	/*

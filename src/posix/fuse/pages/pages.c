@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "client/dfs/mount/resume.h"
+#include "posix/fuse/serve.h"
 
 /* Under the node's lock. */
 struct refreshes {

@@ -3,6 +3,7 @@
 #define POSIX_FUSE_PAGES_H
 
 #include "base/invariant.h"
+#include "posix/fuse/handle.h"
 #include "posix/fuse/pages/page_io.h"
 
 /* --- pages.c --- */

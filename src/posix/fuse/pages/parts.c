@@ -1,6 +1,8 @@
 /* See parts.h. */
 #include "posix/fuse/pages/parts.h"
 
+#include "posix/fuse/serve.h"
+
 static void
 parts_init(void *state, struct node *n)
 {

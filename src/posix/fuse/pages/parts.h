@@ -6,7 +6,7 @@
 #ifndef POSIX_FUSE_PAGES_PARTS_H
 #define POSIX_FUSE_PAGES_PARTS_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 /* Under the node's lock. */
 struct write_part {

@@ -3,9 +3,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/serve.h"
 
 /* A notification that raises the size, while it is under way. */
 struct raise {

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_SPLIT_CALL_H
 #define POSIX_FUSE_SPLIT_CALL_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/handle.h"
 
 /* One request of an append. */
 struct append_part {

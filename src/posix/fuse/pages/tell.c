@@ -4,6 +4,7 @@
 
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
 
 /* Under the node's lock. */
 struct tells {

@@ -9,6 +9,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "posix/fuse/callers/caller.h"
+#include "posix/fuse/serve/serve.h"
+
 constexpr size_t PROOF_BYTES = 4096;
 constexpr uint64_t PEEK_MS = 100;
 

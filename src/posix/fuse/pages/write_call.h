@@ -3,7 +3,7 @@
 #ifndef POSIX_FUSE_PAGES_WRITE_CALL_H
 #define POSIX_FUSE_PAGES_WRITE_CALL_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/handle.h"
 
 struct write_call {
 	pid_t tid;

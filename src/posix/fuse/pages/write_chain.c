@@ -8,8 +8,10 @@
 
 #include "client/array/merge.h"
 #include "client/dfs/data/held.h"
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum {

@@ -12,10 +12,13 @@
 
 #include "base/cleanup.h"
 #include "client/dfs/data/changes.h"
+#include "posix/fuse/delay.h"
 #include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/serve.h"
+#include "posix/fuse/session.h"
 
 struct writeback {
 	struct handle *handle;

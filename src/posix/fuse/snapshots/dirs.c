@@ -9,6 +9,8 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "posix/fuse/ops/ops.h"
+#include "posix/fuse/serve.h"
 #include "posix/fuse/snapshots/internal.h"
 #include "posix/fuse/takeover/takeover.h"
 

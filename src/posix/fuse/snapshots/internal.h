@@ -3,6 +3,7 @@
 #define POSIX_FUSE_SNAPSHOTS_INTERNAL_H
 
 #include "client/dfs/core/snapshots.h"
+#include "posix/fuse/node.h"
 #include "posix/fuse/snapshots/snapshots.h"
 
 enum { SNAPDIR_BUCKET_NR = 256 };

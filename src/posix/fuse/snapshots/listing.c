@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/snapshots/internal.h"
 #include "posix/fuse/takeover/takeover.h"
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/snapshots/internal.h"
 

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_SNAPSHOTS_H
 #define POSIX_FUSE_SNAPSHOTS_H
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/node.h"
 
 /* --- catalog.c --- */
 

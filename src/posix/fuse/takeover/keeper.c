@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "posix/fuse/session.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 

@@ -8,10 +8,13 @@
 #include "client/cont/adopt.h"
 #include "client/core/hold_watch.h"
 #include "posix/fuse/loss.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/session.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/tend.h"
 
 static struct volume *
 volume_at(uint32_t off)

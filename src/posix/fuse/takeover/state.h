@@ -11,7 +11,7 @@
 #include "base/invariant.h"
 #include "client/dfs/mount/resume.h"
 #include "client/object/receipt.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/handle.h"
 
 enum { STATE_VERSION = 8, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
 /* The same format, under the number that earlier releases accept. The state has it only during
