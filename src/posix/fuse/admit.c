@@ -20,7 +20,7 @@
 #include "posix/fuse/delay.h"
 #include "posix/fuse/loss.h"
 #include "posix/fuse/request.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 
 enum {

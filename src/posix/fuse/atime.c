@@ -2,7 +2,7 @@
 #include "posix/fuse/atime.h"
 
 #include "client/dfs/atime/atime.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { TICK_MS = 500 };
 

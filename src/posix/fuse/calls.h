@@ -18,7 +18,7 @@ bool call_is_known(uint32_t opcode);
 void call_count(struct call_counts *counts, const struct fuse_in_header *in,
 		const struct fuse_out_header *out, uint64_t ns, bool cached);
 void calls_add(const struct call_counts *counts, struct dfuse_calls *sum);
-/* Add up those of all threads (serve.c). */
+/* Add up those of all threads (serve/). */
 void serve_calls(const struct dfuse *d, struct dfuse_calls *sum);
 
 #endif

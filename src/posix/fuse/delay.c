@@ -5,7 +5,7 @@
 #include "posix/fuse/delay.h"
 #include "posix/fuse/loss.h"
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/tend.h"

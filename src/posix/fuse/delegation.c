@@ -4,7 +4,7 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/names/path_walk.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 
 static int

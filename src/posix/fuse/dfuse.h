@@ -1,7 +1,7 @@
 /*
  * dfuse: POSIX containers as a mounted file system, on libfuse's low-level API and libdfs.
  *
- * Each request runs as a job of libdaos (serve.h), so code here reads as if it blocked,
+ * Each request runs as a job of libdaos (serve/), so code here reads as if it blocked,
  * but must never hold a lock across a call that waits. README.md has the order of the locks.
  */
 #ifndef POSIX_FUSE_DFUSE_H

@@ -4,7 +4,7 @@
  * root by looking up "..".
  */
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { STORE_DELAY_MS = 200 };
 

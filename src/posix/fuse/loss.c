@@ -9,7 +9,7 @@
 
 #include "client/dfs/core/snapshots.h"
 #include "client/duns/usage.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 

@@ -17,7 +17,7 @@
 #include "posix/fuse/ops/protection.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pressure.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/start/start.h"

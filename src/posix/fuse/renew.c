@@ -11,7 +11,7 @@
 #include "client/lib/opens.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/handle.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum {
 	LONG_OPEN_S = 3600,

@@ -8,7 +8,7 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pressure.h"
 #include "posix/fuse/renew.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/tend.h"

@@ -9,7 +9,7 @@
 
 #include "posix/fuse/calls.h"
 #include "posix/fuse/loss.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 struct eviction {

@@ -12,7 +12,7 @@
 #include <sys/param.h>
 
 #include "posix/fuse/handle.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { PAUSE_MIN_NS = 100000, PAUSE_MAX_NS = 10000000 };
 

@@ -10,7 +10,7 @@
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/callers/idmap.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/intercept_job.h"
 

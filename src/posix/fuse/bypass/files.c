@@ -12,7 +12,7 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 /* The records are scattered, so that threads with different files share no cache line. The range

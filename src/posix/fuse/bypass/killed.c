@@ -17,7 +17,7 @@
 #include "client/dfs/data/abandon.h"
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 
 /* The process cannot end before its close is answered. The cut goes on after this time. */

@@ -15,7 +15,7 @@
 #include "client/lib/directory.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/tend.h"
 
 enum {

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/tend.h"
 

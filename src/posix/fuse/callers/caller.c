@@ -19,7 +19,7 @@
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/names/kernel_cache.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/start/start.h"
 
 /*

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "client/object/caller.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { CHAIN_NR = 256, RECORD_BYTES = 16384, PAGED_NR = 1021 };
 enum { VISIT_MS = 20000 }; /* a request that a limit delays is sent again within this time */

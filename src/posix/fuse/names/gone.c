@@ -7,7 +7,7 @@
  */
 #include "posix/fuse/names/gone.h"
 #include "posix/fuse/node.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { CONTESTED_S = 10 };
 

@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "posix/fuse/callers/caller.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "proto/leases.h"
 
 enum {

@@ -25,7 +25,7 @@
 
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { WALK_NR = 16, BLOCKED_MS = 100, WALK_S = 10 };
 

@@ -26,7 +26,7 @@
 #include "base/os/compat.h"
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { STOP_POLL_NS = 250000 };

@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 
 #include "posix/fuse/callers/caller.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* None of these is the number of a stat() for a 32-bit program. */
 static const long calls_without_attrs[] = {

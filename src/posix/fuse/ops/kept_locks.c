@@ -17,7 +17,7 @@
 
 #include "client/cont/adopt.h"
 #include "client/core/hold_watch.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "proto/feature.h"
 #include "proto/hold_time.h"

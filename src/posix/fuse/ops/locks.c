@@ -24,7 +24,7 @@
 #include "posix/fuse/ops/kept_locks.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 

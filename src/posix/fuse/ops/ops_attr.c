@@ -15,7 +15,7 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/names/path_walk.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/tend.h"
 
 enum {

@@ -12,7 +12,7 @@
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/ops/sorted_names.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { PAGE_NR = 128, DOT_NR = 2, FORGET_BYTES = 16 << 10 };

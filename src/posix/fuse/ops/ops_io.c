@@ -21,7 +21,7 @@
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/pages/write_chain.h"
 #include "posix/fuse/renew.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/callers/charge.h"

@@ -18,7 +18,7 @@
 #include "posix/fuse/names/second_id.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/start/start.h"

@@ -8,7 +8,7 @@
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 static bool
 is_acl(const char *name)

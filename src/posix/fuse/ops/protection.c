@@ -11,7 +11,7 @@
 #include "posix/fuse/delay.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* How one pair of ioctls passes the flags, which are the first word of its argument. */
 struct form {

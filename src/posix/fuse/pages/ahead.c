@@ -10,7 +10,7 @@
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 				     .depth_bytes = 4LL * DFUSE_MAX_IO,

@@ -15,7 +15,7 @@
 
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/start/start.h"
 
 enum { KEEP_S = 60, PREFIX_BYTES = 32 };

@@ -20,7 +20,7 @@
 #include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum {
 	AGAIN_MS = 3000, /* between the checks of a file whose delegation is refused */

@@ -12,7 +12,7 @@
 
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 struct mechanism eof_hole_mechanism = {.bytes = sizeof(struct deleg_range)};
 

@@ -9,7 +9,7 @@
 
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/range_set.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum {
 	/* A program keeps a new page for so long that it gets to use it. The time doubles whenever

@@ -16,7 +16,7 @@
 #include "base/hash.h"
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* The last requests of a thread about one file. Threads that dfuse cannot see count as one. */
 struct history {

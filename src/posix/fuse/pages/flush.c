@@ -15,7 +15,7 @@
 
 #include "client/lib/delegation.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 struct flushing {
 	size_t nr;

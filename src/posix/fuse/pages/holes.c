@@ -9,7 +9,7 @@
 #include "posix/fuse/delay.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/range_set.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* Under the node's lock. */
 struct holes {

@@ -6,7 +6,7 @@
 
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/range_set.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* Under the node's lock. A file that has none needs to hear of everything. */
 struct interest {

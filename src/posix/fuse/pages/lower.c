@@ -20,7 +20,7 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum {
 	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */

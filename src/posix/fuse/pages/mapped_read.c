@@ -17,7 +17,7 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { PIECE_NR = 32 };
 

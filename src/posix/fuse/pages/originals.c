@@ -15,7 +15,7 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum {
 	COPIES_MAX = 32,

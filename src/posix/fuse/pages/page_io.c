@@ -8,7 +8,7 @@
 
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* Under the node's lock. */
 struct traffic {

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "client/dfs/mount/resume.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* Under the node's lock. */
 struct refreshes {

@@ -1,7 +1,7 @@
 /* See parts.h. */
 #include "posix/fuse/pages/parts.h"
 
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 static void
 parts_init(void *state, struct node *n)

@@ -8,7 +8,7 @@
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* A notification that raises the size, while it is under way. */
 struct raise {

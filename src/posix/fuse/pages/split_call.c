@@ -10,7 +10,7 @@
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/write_chain.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum {

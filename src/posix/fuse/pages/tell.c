@@ -4,7 +4,7 @@
 
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 /* Under the node's lock. */
 struct tells {

@@ -10,7 +10,7 @@
 
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum {
 	IDLE_TOLD_NR = 64, /* changes without a load, after which the node gives its pages up */

@@ -11,7 +11,7 @@
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum {

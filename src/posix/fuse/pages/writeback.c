@@ -17,7 +17,7 @@
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 
 struct writeback {

@@ -11,7 +11,7 @@
 
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 
 enum { APPLIED_MAX = 32 }; /* the last of them also stands for all further answers */
 

@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/snapshots/internal.h"
 #include "posix/fuse/takeover/takeover.h"
 

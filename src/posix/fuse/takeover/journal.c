@@ -5,7 +5,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 /* Of Linux 6.9: the notification, and the mark in the id of a request that comes again. */

@@ -14,7 +14,7 @@
 #include "client/dfs/data/held.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/request.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 /* Zero if the name does not exist. */

@@ -13,7 +13,7 @@
 #include "posix/fuse/delay.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/tend.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "posix/fuse/serve.h"
+#include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
 struct saved_volume *

@@ -1,6 +1,6 @@
 /* Threads, jobs, and the request that a job serves. */
-#ifndef POSIX_FUSE_SERVE_H
-#define POSIX_FUSE_SERVE_H
+#ifndef POSIX_FUSE_SERVE_SERVE_H
+#define POSIX_FUSE_SERVE_SERVE_H
 
 #include "posix/fuse/dfuse.h"
 
