@@ -15,9 +15,10 @@ bool serve_ending(const struct dfuse *d);
 int job_start(void (*fn)(void *arg), void *arg);
 /* The same for one that is not cancelled if it takes longer. */
 int job_start_lasting(void (*fn)(void *arg), void *arg);
-/* Wait for at most ns, or until job_wake() of that key on this thread. ECANCELED. */
+/* Wait for at most ns, or until job_wake() of that key. ECANCELED. */
 int job_wait(const void *key, uint64_t ns);
-/* The same for something that a job of any thread will end soon. */
+/* Wait for something that a job will end with job_wake(), and miss no such call. It can return
+ * early, so the caller has to look again and repeat. */
 int job_await(const void *key);
 void job_wake(const void *key);
 /* The same for a thread that runs no jobs: it passes job_worker() of the waiting job, which waits

@@ -259,7 +259,7 @@ worker_main(void *arg)
 {
 	struct worker *w = ((struct job *)arg)->worker;
 	struct server *s = w->d->server;
-	bool first = w == s->workers, started = false;
+	const bool first = w == s->workers;
 	int rc;
 
 	w->main.dc = dc_job_self();
@@ -275,9 +275,6 @@ worker_main(void *arg)
 			job_wait(w, 86400 * SECOND_NS);
 			continue;
 		}
-		if (!started)
-			atomic_fetch_add(&s->started_nr, 1);
-		started = true;
 		w->backlog_ns = dfuse_now_ns();
 		rc = dc_job_watch(s->fd, device_poll, w) != 0 ? ENOMEM : 0;
 		atomic_store(&w->reading, false);

@@ -57,6 +57,8 @@ struct job {
 	struct cache_entry *cache_entries;
 	struct saved_request *saved; /* until the answer */
 	uint64_t grace_ns;           /* until then it goes on although its program has left */
+	const void *awaited_key; /* of its last job_await(), and the wake-ups until its return */
+	uint64_t wake_nr;
 };
 
 struct worker {
@@ -81,7 +83,6 @@ struct server {
 	int fd;
 	_Atomic bool ending;
 	_Atomic int error;
-	_Atomic uint32_t started_nr; /* threads that have read requests */
 	_Atomic uint32_t
 	    arriving_nr; /* requests that are being read, and writebacks and parts without a turn */
 	uint32_t worker_nr, interface_nr;
@@ -107,7 +108,8 @@ bool is_write_part(const struct dfuse *d, const struct fuse_in_header *in);
 
 /* --- waits.c --- */
 
-/* On the worker's thread: wake its jobs that wait for the key, or with NULL all. */
+/* On the worker's thread: wake its jobs that wait for the key, or with NULL all. It also wakes
+ * those that other threads have woken. */
 void worker_wake(struct worker *w, const void *key);
 
 /* --- requests.c --- */
