@@ -33,19 +33,45 @@ enum {
 	AT_ONCE = 16,
 };
 
+/* How dfuse knows that the pages and the size of an open file are current. */
+enum coherence_state : uint8_t {
+	UNTRACKED,    /* it need not know: nobody can map the file, or it has no pages */
+	UNCHECKED,    /* it does not know, so a check is due */
+	UNTIL_LOCKED, /* it does not know, and only a lock checks */
+	TOLD,         /* the watch tells of all changes, unless their writer dies; a lock checks */
+	VOUCHED_FOR,  /* the watch is on a read delegation, so nothing has changed */
+	COHERENCE_STATE_NR,
+};
+
+enum coherence_event : uint8_t {
+	NEED_ENDS,
+	DOUBT_ARISES, /* the watch has ended, or has yet to begin */
+	CHECK_IS_PUT_OFF,
+	WATCH_TELLS,
+	WATCH_VOUCHES,
+	COHERENCE_EVENT_NR,
+};
+
+static const enum coherence_state moves[COHERENCE_STATE_NR][COHERENCE_EVENT_NR] = {
+    /* The columns are in the order of the events. */
+    [UNTRACKED] = {UNTRACKED, UNCHECKED, UNTRACKED, TOLD, VOUCHED_FOR},
+    [UNCHECKED] = {UNTRACKED, UNCHECKED, UNTIL_LOCKED, TOLD, VOUCHED_FOR},
+    [UNTIL_LOCKED] = {UNTRACKED, UNCHECKED, UNTIL_LOCKED, TOLD, VOUCHED_FOR},
+    [TOLD] = {UNTRACKED, UNCHECKED, TOLD, TOLD, VOUCHED_FOR},
+    [VOUCHED_FOR] = {UNTRACKED, UNCHECKED, VOUCHED_FOR, TOLD, VOUCHED_FOR},
+};
+
 struct coherence {
 	struct node *node;
 	struct dfs_watch watch;
-	_Atomic bool filled;    /* the kernel may have valid pages */
-	_Atomic bool tracked;   /* it has a watch, or is in a list of unchecked files */
-	_Atomic bool covered;   /* the watch has seen every change since its pages were right */
-	_Atomic bool writable;  /* it is in that list of the mount */
-	_Atomic bool listed;    /* it may be in one of the other lists */
-	_Atomic bool synced;    /* a program has called fsync() since its pages were dropped */
-	_Atomic bool contended; /* another node has changed the small file under its pages */
-	_Atomic uint64_t changed_ns;  /* the data of a small file is good only if it is newer */
+	_Atomic bool filled;         /* the kernel may have valid pages */
+	_Atomic bool writable;       /* it is in that list of the mount */
+	_Atomic bool synced;         /* a program has called fsync() since its pages were dropped */
+	_Atomic bool contended;      /* another node has changed the small file under its pages */
+	_Atomic uint64_t changed_ns; /* the data of a small file is good only if it is newer */
 	_Atomic uint64_t appended_ns; /* when a read() last found it longer */
 	/* Under the lock of the mount's mappings: */
+	_Atomic enum coherence_state state; /* only state_move() changes it */
 	struct list of_unchecked, of_writable;
 	_Atomic uint32_t doubt_nr;
 	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
@@ -152,40 +178,55 @@ mappings_unlock(struct mappings *all)
 	pthread_mutex_unlock(&all->lock);
 }
 
-static void
-list_move(struct list *to, struct list *link)
+static bool
+is_tracked(const struct coherence *m)
 {
-	list_del(link);
-	list_push_back(to, link);
+	return m->state != UNTRACKED;
+}
+
+/* Has the watch seen every change since the pages were right? */
+static bool
+is_covered(const struct coherence *m)
+{
+	const enum coherence_state state = m->state;
+
+	return state == TOLD || state == VOUCHED_FOR;
+}
+
+/* The caller has the lock of the mount's mappings. The state decides which list the file is in. */
+static void
+state_move(struct mappings *all, struct coherence *m, enum coherence_event event)
+{
+	const enum coherence_state state = moves[m->state][event];
+
+	m->doubt_nr += event == DOUBT_ARISES;
+	m->state = state;
+	list_del(&m->of_unchecked);
+	if (state == UNCHECKED)
+		list_push_back(&all->unchecked, &m->of_unchecked);
+	else if (state == UNTIL_LOCKED || state == TOLD)
+		list_push_back(&all->until_locked, &m->of_unchecked);
 }
 
 static void
-doubt(struct coherence *m)
+event_note(struct coherence *m, enum coherence_event event)
 {
 	struct mappings *all = mappings_lock(m->node);
 
-	m->listed = true;
-	m->covered = false;
-	m->doubt_nr++;
-	list_move(&all->unchecked, &m->of_unchecked);
+	state_move(all, m, event);
 	mappings_unlock(all);
 }
 
-/* Record that the watch covers the pages, unless it has ended since doubt_nr was read. A writer may
- * die before it tells, so a lock still checks the pages that no read delegation vouches for. */
+/* Record that the watch covers the pages, unless it has ended since doubt_nr was read. */
 static void
 covered_locked(struct coherence *m, uint32_t doubt_nr, bool is_vouched_for)
 {
 	struct mappings *all = mappings_lock(m->node);
 
-	if (doubt_nr == m->doubt_nr) {
-		m->covered = true;
-		list_del(&m->of_unchecked);
-		if (!is_vouched_for || m->watch.kind == WATCHES_PAGES) {
-			m->listed = true;
-			list_push_back(&all->until_locked, &m->of_unchecked);
-		}
-	}
+	if (doubt_nr == m->doubt_nr)
+		state_move(all, m,
+			   is_vouched_for && m->watch.kind != WATCHES_PAGES ? WATCH_VOUCHES
+									    : WATCH_TELLS);
 	mappings_unlock(all);
 }
 
@@ -211,15 +252,9 @@ is_vouched_for_locked(struct node *n)
 static void
 untrack_locked(struct coherence *m)
 {
-	struct mappings *all;
-
 	dfs_watch_end(m->node->vol->dfs, &m->watch);
-	m->covered = false;
-	if (!atomic_exchange(&m->listed, false))
-		return;
-	all = mappings_lock(m->node);
-	list_del(&m->of_unchecked);
-	mappings_unlock(all);
+	if (is_tracked(m))
+		event_note(m, NEED_ENDS);
 }
 
 void
@@ -243,18 +278,17 @@ mapping_track_locked(struct node *n, bool again)
 		m->writable = writable;
 		again = true;
 	}
-	if (tracked == m->tracked && !again)
+	if (tracked == is_tracked(m) && !again)
 		return;
-	m->tracked = tracked;
 	if (!tracked)
 		untrack_locked(m);
-	else if (m->covered)
+	else if (is_covered(m))
 		covered_locked(m, doubt_nr, is_vouched_for_locked(n));
 	else if (others_may_write(n->vol) && dfs_watch_begin(n->obj, &m->watch, m->filled) &&
 		 is_vouched_for_locked(n))
 		covered_locked(m, doubt_nr, true);
 	else
-		doubt(m);
+		event_note(m, DOUBT_ARISES);
 }
 
 void
@@ -268,8 +302,10 @@ mapping_fill_locked(struct node *n)
 void
 mapping_distrust_locked(struct node *n)
 {
-	if (n->opened->mapper_nr == 0)
-		coherence_of(n->opened)->covered = false;
+	struct coherence *m = coherence_of(n->opened);
+
+	if (n->opened->mapper_nr == 0 && is_covered(m))
+		event_note(m, DOUBT_ARISES);
 	mapping_track_locked(n, true);
 }
 
@@ -354,7 +390,7 @@ cover_first(struct node *n)
 	/* The writebacks of two nodes would wait for each other's entry. */
 	if (m->contended && n->opened->mapper_nr > 0 && obj_has_flag(n->obj, E_SMALL))
 		(void)dfs_obj_prepare_array(n->obj);
-	for (int i = 0; i < ATTEMPT_NR && !m->covered && m->filled; i++) {
+	for (int i = 0; i < ATTEMPT_NR && !is_covered(m) && m->filled; i++) {
 		uint32_t doubt_nr;
 		bool is_watched, is_vouched_for;
 
@@ -364,7 +400,7 @@ cover_first(struct node *n)
 			return;
 		node_lock(n);
 		doubt_nr = m->doubt_nr;
-		is_watched = m->tracked && dfs_watch_begin(n->obj, &m->watch, true);
+		is_watched = is_tracked(m) && dfs_watch_begin(n->obj, &m->watch, true);
 		is_vouched_for = is_watched && is_vouched_for_locked(n);
 		node_unlock(n);
 		if (is_watched && !is_vouched_for) {
@@ -372,7 +408,7 @@ cover_first(struct node *n)
 			size_follow(n, true);
 		}
 		node_lock(n);
-		if (is_watched && m->tracked && dfs_watch_is_current(n->obj, &m->watch))
+		if (is_watched && is_tracked(m) && dfs_watch_is_current(n->obj, &m->watch))
 			covered_locked(m, doubt_nr, is_vouched_for);
 		node_unlock(n);
 	}
@@ -394,7 +430,8 @@ mapping_cover(struct node *n, struct page_io *load)
 	}
 	if (!m->filled) {
 		mapping_fill_locked(n);
-		load->waits = m->covering = m->tracked && !m->covered && others_may_write(n->vol);
+		load->waits = m->covering =
+		    is_tracked(m) && !is_covered(m) && others_may_write(n->vol);
 	}
 	if (m->covering) {
 		node_unlock(n);
@@ -422,8 +459,8 @@ pages_discard(struct node *n)
 	m->filled = m->synced = false;
 	m->doubt_nr++;
 	untrack_locked(m);
+	pages_distrust_locked(n);
 	node_unlock(n);
-	pages_distrust(n);
 	rc = pages_drop_range(n, 0, UINT64_MAX);
 	node_lock(n);
 	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr && list_empty(page_ios(n->opened)))
@@ -459,7 +496,7 @@ mapping_synced(struct node *n)
 	m->written_end = 0;
 	node_unlock(n);
 	m->synced = true;
-	if (!n->paged || n->opened->mapper_nr == 0 || m->covered)
+	if (!n->paged || n->opened->mapper_nr == 0 || is_covered(m))
 		return 0;
 	if (!others_may_write(n->vol) || n->vol->dfs->delegs == NULL)
 		return end != 0 ? pages_evict(n, off, end - off) : 0;
@@ -515,22 +552,23 @@ check(struct node *n, bool for_lock)
 	uint32_t doubt_nr;
 	bool watched, current;
 
-	if (others_may_write(n->vol) && m->tracked)
+	if (others_may_write(n->vol) && is_tracked(m))
 		dfs_watch_prepare(n->obj);
-	if (others_may_write(n->vol) && m->tracked && m->filled)
+	if (others_may_write(n->vol) && is_tracked(m) && m->filled)
 		dfs_watch_obtain(n->obj, &m->watch, false);
 	node_lock(n);
 	mapping_track_locked(n, false);
 	doubt_nr = m->doubt_nr;
-	watched =
-	    m->tracked && others_may_write(n->vol) && dfs_watch_begin(n->obj, &m->watch, m->filled);
-	current = !m->tracked || (watched && is_vouched_for_locked(n)) || dfs_is_delaying(n->obj);
+	watched = is_tracked(m) && others_may_write(n->vol) &&
+		  dfs_watch_begin(n->obj, &m->watch, m->filled);
+	current =
+	    !is_tracked(m) || (watched && is_vouched_for_locked(n)) || dfs_is_delaying(n->obj);
 	node_unlock(n);
 	if (!current && (for_lock || watched || may_drop(n->opened)))
 		current = pages_compare(n, for_lock, watched);
 	node_lock(n);
 	mapping_track_locked(n, false);
-	watched = watched && current && m->tracked && dfs_watch_is_current(n->obj, &m->watch);
+	watched = watched && current && is_tracked(m) && dfs_watch_is_current(n->obj, &m->watch);
 	if (watched)
 		covered_locked(m, doubt_nr, true);
 	all = mappings_lock(n);
@@ -552,12 +590,12 @@ check_is_put_off(struct node *n)
 	bool is_put_off;
 
 	node_lock(n);
-	is_put_off = !m->filled || m->covered ||
+	is_put_off = !m->filled || is_covered(m) ||
 		     (n->opened->mapper_nr > 0 &&
 		      (!others_may_write(n->vol) || n->vol->dfs->delegs == NULL));
 	all = mappings_lock(n);
-	if (is_put_off && !m->covered && !list_empty(&m->of_unchecked))
-		list_move(&all->until_locked, &m->of_unchecked);
+	if (is_put_off)
+		state_move(all, m, CHECK_IS_PUT_OFF);
 	if (is_put_off || m->covering)
 		m->check_ns = 0;
 	mappings_unlock(all);
@@ -596,11 +634,11 @@ mapping_open(struct node *n)
 	bool is_unchecked;
 
 	node_lock(n);
-	if (!n->paged && !m->covered)
+	if (!n->paged && !is_covered(m))
 		m->filled = false;
-	is_unchecked = !m->tracked;
+	is_unchecked = !is_tracked(m);
 	mapping_track_locked(n, false);
-	is_unchecked &= m->tracked && m->filled && !m->covered && others_may_write(n->vol);
+	is_unchecked &= is_tracked(m) && m->filled && !is_covered(m) && others_may_write(n->vol);
 	node_unlock(n);
 	if (is_unchecked && dfs_watch_obtain(n->obj, &m->watch, false))
 		check(n, false);
@@ -617,20 +655,20 @@ mapping_watch_pages(struct node *n)
 
 	if (obj_has_flag(n->obj, E_SMALL) && dfs_obj_prepare_array(n->obj) != 0)
 		return false;
-	if (!m->tracked || !m->filled || !dfs_watch_obtain(n->obj, &m->watch, false))
+	if (!is_tracked(m) || !m->filled || !dfs_watch_obtain(n->obj, &m->watch, false))
 		return false;
 	node_lock(n);
 	doubt_nr = m->doubt_nr;
-	has_moved = m->covered && dfs_watch_is_current(n->obj, &m->watch) &&
+	has_moved = is_covered(m) && dfs_watch_is_current(n->obj, &m->watch) &&
 		    dfs_watch_begin(n->obj, &m->watch, true);
 	if (has_moved)
 		covered_locked(m, doubt_nr, false);
-	else if (m->tracked)
-		doubt(m);
+	else if (is_tracked(m))
+		event_note(m, DOUBT_ARISES);
 	node_unlock(n);
 	if (!has_moved)
 		check(n, false);
-	return m->covered && m->watch.kind == WATCHES_PAGES;
+	return is_covered(m) && m->watch.kind == WATCHES_PAGES;
 }
 
 /* --- the end of a watch --- */
@@ -657,11 +695,11 @@ watch_continue(struct node *n, uint64_t until_ns)
 		return false;
 	node_lock(n);
 	doubt_nr = m->doubt_nr;
-	if (m->tracked && dfs_watch_begin(n->obj, &m->watch, m->filled) &&
+	if (is_tracked(m) && dfs_watch_begin(n->obj, &m->watch, m->filled) &&
 	    dfuse_now_ns() < until_ns)
 		covered_locked(m, doubt_nr, false);
 	node_unlock(n);
-	return m->covered;
+	return is_covered(m);
 }
 
 /* A stop or a move ends the watches of many files, and writers no longer wait for their pages. One
@@ -674,10 +712,10 @@ delegations_probe(struct node *n)
 	bool has_one = false;
 	struct list *pos;
 
-	if (m->covered || !dfs_watch_is_possible(n->obj) ||
+	if (is_covered(m) || !dfs_watch_is_possible(n->obj) ||
 	    atomic_exchange(&d->mappings->is_probing, true))
 		return;
-	for (int ms = 0; ms < AGAIN_MS && !has_one && m->tracked && m->filled; ms += PROBE_MS) {
+	for (int ms = 0; ms < AGAIN_MS && !has_one && is_tracked(m) && m->filled; ms += PROBE_MS) {
 		if (d->leaving != LEAVING_NOT || serve_ending(d) ||
 		    job_wait(m, PROBE_MS * MS_NS) != 0)
 			break;
@@ -730,7 +768,7 @@ ending_start(struct coherence *m, struct ending like)
 	struct ending *e = NULL;
 	struct mappings *all;
 
-	doubt(m);
+	event_note(m, DOUBT_ARISES);
 	if (m->filled && d->leaving == LEAVING_NOT && !serve_ending(d))
 		e = malloc(sizeof(*e));
 	if (e == NULL)
@@ -752,7 +790,7 @@ mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 	struct coherence *m = container_of(watch, struct coherence, watch);
 
 	ending_start(m, (struct ending){.node = m->node,
-					.until_ns = m->covered ? watch->until_ns : 0,
+					.until_ns = is_covered(m) ? watch->until_ns : 0,
 					.is_entry_changing = watch->is_entry_changing,
 					.is_changing = is_changing});
 }
@@ -762,7 +800,7 @@ mapping_follow_locked(struct node *n)
 {
 	struct coherence *m = n->opened != NULL ? coherence_of(n->opened) : NULL;
 
-	if (m == NULL || !m->tracked || daos_obj_id_is_nil(m->watch.by) ||
+	if (m == NULL || !is_tracked(m) || daos_obj_id_is_nil(m->watch.by) ||
 	    m->watch.kind != WATCHES_ENTRY || dfs_watch_is_current(n->obj, &m->watch))
 		return;
 	dfs_watch_end(n->vol->dfs, &m->watch);
@@ -778,7 +816,7 @@ mapping_moved(struct node *n)
 	    node_open(n) != 0)
 		return;
 	m = coherence_of(n->opened);
-	if (m->tracked && m->filled && !m->covered && !dfs_is_delaying(n->obj))
+	if (is_tracked(m) && m->filled && !is_covered(m) && !dfs_is_delaying(n->obj))
 		pages_discard(n);
 	node_close(n);
 }

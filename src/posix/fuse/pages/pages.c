@@ -109,12 +109,18 @@ pages_still_good(struct node *n)
 }
 
 void
-pages_distrust(struct node *n)
+pages_distrust_locked(struct node *n)
 {
-	node_lock(n);
 	n->generation = n->data_ns = 0;
 	refreshes_of(n->opened)->distrust_nr++;
 	mapping_distrust_locked(n);
+}
+
+void
+pages_distrust(struct node *n)
+{
+	node_lock(n);
+	pages_distrust_locked(n);
 	node_unlock(n);
 }
 

@@ -36,6 +36,7 @@ void pages_version_follow_locked(struct node *n);
 bool pages_still_good(struct node *n);
 /* Make the next refresh drop the pages of an open file, because they may differ from it. */
 void pages_distrust(struct node *n);
+void pages_distrust_locked(struct node *n);
 /* notify_range(), without keeping the kernel from taking a smaller size. */
 int pages_evict(struct node *n, off_t off, off_t len);
 /* Bring the kernel up to that state, or to a newer one that replaces *state. */
