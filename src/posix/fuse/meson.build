@@ -7,7 +7,7 @@ dfuse_cold = static_library('dfuse_cold',
   dependencies: [fuse3_dep, libdfs_dep, proto_headers_dep])
 dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'callers/caller.c', 'delay.c',
   'handles.c', 'ops/kept_locks.c', 'ops/locks.c', 'node.c', 'opened.c', 'names/notify.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c', 'ops/ops_write.c',
-  'ops/ops_name.c', 'ops/ops_xattr.c', 'names/kernel_cache.c', 'names/gone.c', 'names/second_id.c', 'names/moved.c', 'renew.c', 'delegation.c', 'serve/jobs.c', 'serve/requests.c', 'serve/threads.c', 'serve/waits.c', 'calls.c', 'request.c', 'admit.c', 'session.c', 'ops/setgid.c', 'ops/sorted_names.c', 'ops/protection.c', 'tend.c', 'visit.c', 'volume.c',
+  'ops/ops_name.c', 'ops/ops_xattr.c', 'names/kernel_cache.c', 'names/gone.c', 'names/second_id.c', 'names/moved.c', 'renew.c', 'delegation.c', 'serve/jobs.c', 'serve/requests.c', 'serve/threads.c', 'serve/waits.c', 'calls.c', 'request.c', 'rights.c', 'admit.c', 'session.c', 'ops/setgid.c', 'ops/sorted_names.c', 'ops/protection.c', 'tend.c', 'visit.c', 'volume.c',
   'export.c', 'pages/ahead.c', 'pages/alias.c', 'pages/coherence.c', 'pages/failed_write.c', 'pages/flush.c', 'pages/holes.c', 'pages/interest.c', 'pages/range_set.c', 'pages/eof_hole.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/page_io.c', 'pages/parts.c', 'pages/split_call.c',
   'pages/zeroing.c', 'pages/direct.c', 'pages/exclusive.c', 'pages/originals.c', 'pages/tell.c', 'pages/told.c', 'pages/write_call.c', 'pages/write_chain.c', 'pages/writeback.c', '../../base/htable.c', '../../base/invariant.c',
   'takeover/journal.c', 'takeover/state.c',

@@ -12,6 +12,7 @@
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -476,7 +477,7 @@ ioctl_read(fuse_req_t req, struct handle *h)
 	if ((known.e.flags & E_SMALL) != 0)
 		dfs_obj_check(n->obj);
 	else
-		dfs_obj_cover(n->obj, true);
+		right_get(n, CACHED_ARRAY, RIGHT_OBTAIN);
 	node_lock(n);
 	file = n->opened->bypass.file;
 	if (file != NULL && others_may_write(n->vol))

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "posix/fuse/callers/caller.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 #include "proto/leases.h"
 
@@ -222,11 +223,11 @@ double
 keep_attrs_locked(struct node *n)
 {
 	struct answer_log *log = log_lock(n->vol->d);
-	struct dfs_trust trust;
+	const struct right right = right_get(n, CACHED_ATTRS, RIGHT_IF_HELD);
 	double seconds = 0;
 
-	if (dfs_obj_trust(n->obj, true, &trust))
-		seconds = entry_answer_locked(entry_add_locked(log, n, "", &trust, KEEP_MS));
+	if (right.is_held)
+		seconds = entry_answer_locked(entry_add_locked(log, n, "", &right.trust, KEEP_MS));
 	log_unlock(log);
 	return seconds;
 }
@@ -235,9 +236,9 @@ void
 keep_data_locked(struct node *n, struct il_file *file)
 {
 	struct answer_log *log = log_lock(n->vol->d);
-	struct dfs_trust trust;
+	const struct right right = right_get(n, CACHED_DATA, RIGHT_IF_HELD);
 	struct cache_entry *k =
-	    dfs_data_trust(n->obj, &trust) ? entry_add_locked(log, n, "", &trust, KEEP_MS) : NULL;
+	    right.is_held ? entry_add_locked(log, n, "", &right.trust, KEEP_MS) : NULL;
 
 	if (k != NULL) {
 		if (!il_before(file->read_ms, KEEP_MS))

@@ -15,6 +15,7 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/names/path_walk.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/tend.h"
 
@@ -276,18 +277,19 @@ size_is_enough(struct handle *h, struct file_state *state)
 		return false;
 	*state = file_state_known(n, request_began_ns());
 	if (!h->direct && ++h->check_nr >= CHECKS_MIN &&
-	    ((state->known.e.flags & E_SMALL) != 0 || dfs_obj_cover(n->obj, false) != 0) &&
+	    ((state->known.e.flags & E_SMALL) != 0 ||
+	     right_get(n, CACHED_ARRAY, RIGHT_IF_HELD).is_held) &&
 	    dfs_entry_cover(n->obj))
 		return false; /* the kernel may keep the whole answer */
 	if ((state->known.e.flags & (E_SMALL | E_DELAYED)) != 0)
 		return false;
-	if (dfs_obj_cover(n->obj, true) == 0 && !n->vol->cache.delays_all) {
+	if (!right_get(n, CACHED_ARRAY, RIGHT_OBTAIN).is_held && !n->vol->cache.delays_all) {
 		if (n->paged && n->generation != 0 && !h->direct)
 			return false; /* the version may show that the pages are still good */
 		state->known.generation = state->known.version = 0;
 		return dfs_get_size(n->vol->dfs, h->obj, &state->size) == 0;
 	}
-	if (dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) || dfs_obj_measure(n->obj) != 0)
+	if (right_get(n, CACHED_INODE, RIGHT_IF_HELD).is_held || dfs_obj_measure(n->obj) != 0)
 		return false;
 	*state = file_state_known(n, request_began_ns());
 	return true;

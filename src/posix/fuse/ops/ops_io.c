@@ -21,6 +21,7 @@
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/pages/write_chain.h"
 #include "posix/fuse/renew.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -453,7 +454,7 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 	return (in->read_flags & FUSE_READ_LOCKOWNER) == 0 && (in->flags & O_DIRECT) == 0 &&
 	       h->node->vol->cache.coherent &&
 	       ((h->node->opened->mapper_nr == 0 && known.sure_ns >= mapping_changed_ns(h->node)) ||
-		dfs_data_trust(h->obj, &(struct dfs_trust){0})) &&
+		right_get(h->node, CACHED_DATA, RIGHT_IF_HELD).is_held) &&
 	       dfs_read_known(h->obj, buf, size, off, UINT64_MAX, ret_size);
 }
 
@@ -467,7 +468,8 @@ read_bytes(struct handle *h, size_t size, off_t off)
 
 	dfs_obj_known(h->obj, &known);
 	if ((known.e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 || known.generation == 0 ||
-	    h->node->vol->cache.delays_all || known.generation != dfs_obj_cover(h->obj, false))
+	    h->node->vol->cache.delays_all ||
+	    known.generation != right_get(h->node, CACHED_ARRAY, RIGHT_IF_HELD).generation)
 		return size;
 	dfs_stat_known(h->obj, &st);
 	return off < st.st_size ? MIN(size, (size_t)(st.st_size - off)) : size;

@@ -10,6 +10,7 @@
 #include "posix/fuse/pages/parts.h"
 #include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/pages/write_chain.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -115,7 +116,8 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 
 	if (off + *len <= n->size.newest &&
 	    (dfs_is_delaying(n->obj) ||
-	     (generation != 0 && generation == dfs_obj_cover(n->obj, false))))
+	     (generation != 0 &&
+	      generation == right_get(n, CACHED_ARRAY, RIGHT_IF_HELD).generation)))
 		return 0;
 	rc = delay_drain(n);
 	if (rc == 0)

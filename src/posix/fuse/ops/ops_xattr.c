@@ -8,6 +8,7 @@
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 
 static bool
@@ -42,12 +43,11 @@ static bool
 surely_lacks(struct node *n, const char *name)
 {
 	struct dfs_known known;
-	struct dfs_trust trust;
 	bool trusted;
 
 	if (!is_acl(name) && !is_label(name))
 		return !is_storable(name);
-	trusted = others_may_write(n->vol) && (dfs_obj_trust(n->obj, false, &trust) ||
+	trusted = others_may_write(n->vol) && (right_get(n, CACHED_INODE, RIGHT_IF_HELD).is_held ||
 					       dfs_delay_stat(n->obj, &(struct stat){0}));
 	dfs_obj_known(n->obj, &known);
 	if (!others_may_write(n->vol))

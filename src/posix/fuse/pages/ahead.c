@@ -10,6 +10,7 @@
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 
 static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
@@ -98,13 +99,16 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 static bool
 others_allow(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 {
+	struct right right;
+
 	if (!delegated || !others_may_write(h->node->vol)) {
 		rd->max_age_ns =
 		    (uint64_t)(MIN(MAX(h->node->vol->cache.attr, 1), UINT32_MAX) * SECOND_NS);
 		return true;
 	}
-	rd->version[1] = !obj_has_flag(h->obj, E_SMALL) ? dfs_obj_cover(h->obj, true) : 0;
-	return rd->version[1] != 0 && dfs_data_trust(h->obj, &(struct dfs_trust){0});
+	right = right_get(h->node, CACHED_DATA, RIGHT_OBTAIN);
+	rd->version[1] = right.generation;
+	return right.generation != 0 && right.is_held;
 }
 
 static bool

@@ -20,6 +20,7 @@
 #include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 
 enum {
@@ -243,10 +244,10 @@ static bool
 is_vouched_for_locked(struct node *n)
 {
 	if (obj_has_flag(n->obj, E_SMALL))
-		return dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) &&
+		return right_get(n, CACHED_INODE, RIGHT_IF_HELD).is_held &&
 		       pages_are_good_locked(n);
 	return n->data_ns != 0 && n->generation != 0 &&
-	       n->generation == dfs_obj_cover(n->obj, false);
+	       n->generation == right_get(n, CACHED_ARRAY, RIGHT_IF_HELD).generation;
 }
 
 static void

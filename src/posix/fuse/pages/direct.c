@@ -2,6 +2,7 @@
 #include <fcntl.h>
 
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/rights.h"
 
 enum { TRUNCATED_S = 60 }; /* a node that has truncated a file is likely to do so again */
 
@@ -31,10 +32,8 @@ is_quiet(struct node *n, bool writes)
 		return !writes && has_good_pages(n, true);
 	if (n->vol->dfs->epoch != 0 || dfs_is_delaying(n->obj))
 		return !writes;
-	if (!obj_has_flag(n->obj, E_SMALL))
-		dfs_obj_cover(n->obj, true);
 	/* The kernel drops all pages of a file when a direct descriptor is mapped. */
-	return dfs_data_trust(n->obj, &(struct dfs_trust){0}) ||
+	return right_get(n, CACHED_DATA, RIGHT_OBTAIN).is_held ||
 	       (!writes && has_good_pages(n, false));
 }
 

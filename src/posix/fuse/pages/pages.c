@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "client/dfs/mount/resume.h"
+#include "posix/fuse/rights.h"
 #include "posix/fuse/serve/serve.h"
 
 /* Under the node's lock. */
@@ -80,7 +81,7 @@ uint64_t
 pages_generation(struct node *n, bool obtain)
 {
 	return others_may_write(n->vol) && !obj_has_flag(n->obj, E_SMALL | E_DELAYED)
-		   ? dfs_obj_cover(n->obj, obtain)
+		   ? right_get(n, CACHED_ARRAY, obtain ? RIGHT_OBTAIN : RIGHT_IF_HELD).generation
 		   : 0;
 }
 
