@@ -29,6 +29,7 @@
 #include "client/dfs/delegation/host.h"
 #include "client/lib/append_hold.h"
 #include "posix/fuse/bypass/bypass.h"
+#include "posix/fuse/kernel/kernel.h"
 #include "posix/fuse/names/notify.h"
 #include "posix/fuse/shard.h"
 
@@ -203,9 +204,8 @@ reply_rc(fuse_req_t req, int rc)
 	fuse_reply_err(req, rc == ERESTART ? ESTALE : rc);
 }
 
-/* --- node.c: the clock --- */
+/* --- node.c --- */
 
-uint64_t dfuse_now_ns(void);
 /* The present, as libdfs would store it in a file's times. */
 struct timespec dfuse_file_time(void);
 
@@ -233,6 +233,10 @@ void open_amend(const struct dfuse *d, const struct iovec *body);
 
 /* --- mount.c --- */
 
+/* Create a mount without a container and without a session. NULL: no memory. */
+struct dfuse *dfuse_create(const struct dfuse_conf *conf, int ready_fd);
+/* Set dfuse.session, which has no device yet. It stays NULL after a failure. */
+void session_create(struct dfuse *d);
 /* Connect, mount, serve until unmounted. err: one line when it fails. ready_fd as in struct dfuse.
  */
 int dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len);

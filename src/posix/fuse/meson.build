@@ -1,17 +1,25 @@
 fuse3_dep = dependency('fuse3')
-dfuse_cold = static_library('dfuse_cold',
-  'main.c', 'ending.c', 'start/inherited.c', 'kernel_features.c', 'loss.c', 'mount.c', 'place.c', 'pressure.c', 'usage.c', '../../base/os/cgroup.c', 'takeover/crash.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c',
-  'takeover/save.c', 'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c',
-  'start/mountpoint.c', 'start/options.c', 'start/servers.c',
+# The simulator compiles these two lists too, with a scripted kernel in the place of kernel/.
+dfuse_cold_files = files(
+  'ending.c', 'kernel_features.c', 'loss.c', 'mount.c', 'place.c', 'pressure.c', 'snapshots/catalog.c', 'snapshots/dirs.c',
+  'snapshots/listing.c', 'snapshots/permit.c', 'start/inherited.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
+  'takeover/crash.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c', 'takeover/save.c',
+  'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'usage.c')
+dfuse_warm_files = files(
+  'admit.c', 'atime.c', 'bypass/appends.c', 'bypass/bypass.c', 'bypass/files.c', 'bypass/killed.c', 'bypass/memory.c', 'bypass/names.c',
+  'bypass/open.c', 'cache.c', 'callers/caller.c', 'callers/charge.c', 'callers/charge_job.c', 'callers/idmap.c', 'calls.c', 'delay.c',
+  'delegation.c', 'export.c', 'handles.c', 'names/gone.c', 'names/kernel_cache.c', 'names/moved.c', 'names/notify.c', 'names/path_walk.c',
+  'names/second_id.c', 'node.c', 'opened.c', 'ops/kept_locks.c', 'ops/locks.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c',
+  'ops/ops_name.c', 'ops/ops_write.c', 'ops/ops_xattr.c', 'ops/protection.c', 'ops/setgid.c', 'ops/sorted_names.c', 'pages/ahead.c',
+  'pages/alias.c', 'pages/coherence.c', 'pages/direct.c', 'pages/eof_hole.c', 'pages/exclusive.c', 'pages/failed_write.c', 'pages/flush.c',
+  'pages/holes.c', 'pages/interest.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/originals.c', 'pages/page_io.c', 'pages/pages.c',
+  'pages/parts.c', 'pages/range_set.c', 'pages/size.c', 'pages/split_call.c', 'pages/tell.c', 'pages/told.c', 'pages/write_chain.c',
+  'pages/write_call.c', 'pages/writeback.c', 'pages/zeroing.c', 'renew.c', 'request.c', 'rights.c', 'serve/jobs.c', 'serve/requests.c', 'serve/threads.c',
+  'serve/waits.c', 'session.c', 'takeover/journal.c', 'takeover/state.c', 'tend.c', 'visit.c', 'volume.c')
+dfuse_cold = static_library('dfuse_cold', dfuse_cold_files, 'main.c', '../../base/os/cgroup.c',
   c_args: cold_args, include_directories: inc,
   dependencies: [fuse3_dep, libdfs_dep, proto_headers_dep])
-dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'callers/caller.c', 'delay.c',
-  'handles.c', 'ops/kept_locks.c', 'ops/locks.c', 'node.c', 'opened.c', 'names/notify.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c', 'ops/ops_write.c',
-  'ops/ops_name.c', 'ops/ops_xattr.c', 'names/kernel_cache.c', 'names/gone.c', 'names/second_id.c', 'names/moved.c', 'renew.c', 'delegation.c', 'serve/jobs.c', 'serve/requests.c', 'serve/threads.c', 'serve/waits.c', 'calls.c', 'request.c', 'rights.c', 'admit.c', 'session.c', 'ops/setgid.c', 'ops/sorted_names.c', 'ops/protection.c', 'tend.c', 'visit.c', 'volume.c',
-  'export.c', 'pages/ahead.c', 'pages/alias.c', 'pages/coherence.c', 'pages/failed_write.c', 'pages/flush.c', 'pages/holes.c', 'pages/interest.c', 'pages/range_set.c', 'pages/eof_hole.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/page_io.c', 'pages/parts.c', 'pages/split_call.c',
-  'pages/zeroing.c', 'pages/direct.c', 'pages/exclusive.c', 'pages/originals.c', 'pages/tell.c', 'pages/told.c', 'pages/write_call.c', 'pages/write_chain.c', 'pages/writeback.c', '../../base/htable.c', '../../base/invariant.c',
-  'takeover/journal.c', 'takeover/state.c',
-  'atime.c', 'bypass/appends.c', 'bypass/killed.c', 'bypass/memory.c', 'callers/charge.c', 'callers/charge_job.c', 'callers/idmap.c', 'names/path_walk.c',
+dfuse = executable('dfuse', dfuse_warm_files, 'kernel/linux.c', 'kernel/threads.c', '../../base/htable.c', '../../base/invariant.c',
   link_whole: dfuse_cold,
   c_args: warm_args,
   include_directories: inc,

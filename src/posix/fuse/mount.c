@@ -98,8 +98,8 @@ static const struct fuse_lowlevel_ops dfuse_ops = {
     .removexattr = op_removexattr,
 };
 
-static int
-session_open(struct dfuse *d, char *err, size_t err_len)
+void
+session_create(struct dfuse *d)
 {
 	struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
 	char opts[256], *source = NULL;
@@ -121,6 +121,14 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 		d->session = fuse_session_new(&args, &dfuse_ops, sizeof(dfuse_ops), d);
 	free(source);
 	fuse_opt_free_args(&args);
+}
+
+static int
+session_open(struct dfuse *d, char *err, size_t err_len)
+{
+	char path[32];
+
+	session_create(d);
 	if (d->session == NULL) {
 		snprintf(err, err_len, "cannot set up the FUSE session");
 		return EIO;
@@ -130,8 +138,8 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 		_exit(0);
 	}
 	if (d->conf.role == ROLE_SUCCESSOR) {
-		snprintf(opts, sizeof(opts), "/dev/fd/%d", state_get()->device_fd);
-		return fuse_session_mount(d->session, opts) == 0 ? 0 : EBADF;
+		snprintf(path, sizeof(path), "/dev/fd/%d", state_get()->device_fd);
+		return fuse_session_mount(d->session, path) == 0 ? 0 : EBADF;
 	}
 	if (mountpoint_mount(d->session, d->conf.mountpoint) != 0) {
 		snprintf(err, err_len, "cannot mount %s%s", d->conf.mountpoint,
@@ -196,24 +204,17 @@ handle_close(struct hnode *entry, void *arg)
 	return 0;
 }
 
-int
-dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len)
+struct dfuse *
+dfuse_create(const struct dfuse_conf *conf, int ready_fd)
 {
 	struct dfuse *d = aligned_alloc(_Alignof(struct dfuse), sizeof(*d));
-	int rc;
 
 	if (d == NULL)
-		return ENOMEM;
+		return NULL;
 	memset(d, 0, sizeof(*d));
-	mallopt(M_MMAP_THRESHOLD, MMAP_MIN_BYTES);
-	mallopt(M_TRIM_THRESHOLD, TRIM_MIN_BYTES);
-	if (conf->of_job && conf->role != ROLE_TRIAL && !is_supervised())
-		state_claim(); /* for the standbys of other jobs */
-	pressure_init();
 	d->conf = *conf;
 	d->ready_fd = ready_fd;
 	d->uid = getuid();
-	d->sees_callers = callers_are_visible(conf);
 	d->resuming = conf->role != ROLE_FIRST;
 	d->lock = BRIEF_LOCK;
 	list_init(&d->volumes);
@@ -223,6 +224,23 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	list_init(&d->lock_waiters);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);
+	return d;
+}
+
+int
+dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len)
+{
+	struct dfuse *d = dfuse_create(conf, ready_fd);
+	int rc;
+
+	if (d == NULL)
+		return ENOMEM;
+	mallopt(M_MMAP_THRESHOLD, MMAP_MIN_BYTES);
+	mallopt(M_TRIM_THRESHOLD, TRIM_MIN_BYTES);
+	if (conf->of_job && conf->role != ROLE_TRIAL && !is_supervised())
+		state_claim(); /* for the standbys of other jobs */
+	pressure_init();
+	d->sees_callers = callers_are_visible(conf);
 	if (conf->role != ROLE_TRIAL)
 		bypass_init(d);
 	rc = mappings_init(d) ?: kernel_cache_init(d);

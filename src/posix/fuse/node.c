@@ -17,15 +17,6 @@ dfuse_file_time(void)
 	return (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
 }
 
-uint64_t
-dfuse_now_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ns_of_time(ts);
-}
-
 ino_t
 node_ino(const struct node *n)
 {

@@ -4,11 +4,9 @@
  * The kernel names a thread by its id in the PID namespace of whoever has mounted, and by 0 outside
  * of it. /proc has no entry 0, so each function here finds such a caller unknown.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,7 +46,7 @@ status_read(const char *dir, pid_t tid)
 	FILE *f;
 
 	snprintf(line, sizeof(line), "%s/%d/status", dir, tid);
-	f = fopen(line, "re");
+	f = proc_open(line);
 	if (f == NULL)
 		return s;
 	s.is_known = true;
@@ -91,7 +89,7 @@ caller_has_left(pid_t tid, bool interrupted, uint64_t began_ns)
 bool
 caller_is_gone(pid_t tid)
 {
-	return tid != 0 && kill(tid, 0) != 0 && errno == ESRCH;
+	return tid != 0 && thread_is_gone(tid);
 }
 
 int
@@ -116,27 +114,13 @@ caller_in_group(fuse_req_t req, gid_t gid)
 
 enum { TEXT_BYTES = 512 };
 
-/* Returns whether the file could be opened. *ret_err gets the error of that or of the read. */
 static bool
-proc_read_noting(pid_t tid, const char *name, char text[TEXT_BYTES], int *ret_err)
+text_read(pid_t tid, const char *name, char text[TEXT_BYTES], int *ret_err)
 {
-	ssize_t len;
-	int fd;
+	char path[64];
 
-	snprintf(text, TEXT_BYTES, "/proc/%d/%s", tid, name);
-	fd = open(text, O_RDONLY | O_CLOEXEC);
-	len = fd >= 0 ? read(fd, text, TEXT_BYTES - 1) : -1;
-	*ret_err = len < 0 ? errno : 0;
-	if (fd >= 0)
-		close(fd);
-	text[len > 0 ? len : 0] = '\0';
-	return fd >= 0;
-}
-
-static bool
-proc_read(pid_t tid, const char *name, char text[TEXT_BYTES])
-{
-	return proc_read_noting(tid, name, text, &(int){0});
+	snprintf(path, sizeof(path), "/proc/%d/%s", tid, name);
+	return proc_read(path, text, TEXT_BYTES, ret_err);
 }
 
 bool
@@ -145,26 +129,34 @@ caller_may_run(pid_t tid, long *ret_user_ticks, long *ret_system_ticks)
 	char text[TEXT_BYTES];
 	const char *end;
 
-	if (!proc_read(tid, "stat", text))
+	if (!text_read(tid, "stat", text, &(int){0}))
 		return !caller_is_gone(tid);
 	end = strrchr(text, ')');
 	return end != NULL && sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %ld %ld",
 				     ret_user_ticks, ret_system_ticks) == 2;
 }
 
+struct thread_search {
+	pid_t own_id, found;
+};
+
+static bool
+thread_differs(int tid, void *arg)
+{
+	struct thread_search *s = arg;
+
+	if (status_read("/proc/self/task", tid).own_id == s->own_id)
+		s->found = tid;
+	return s->found == 0;
+}
+
 bool
 own_thread_may_run(const struct dfuse *d, pid_t tid)
 {
-	DIR *dir = d->sees_callers ? NULL : opendir("/proc/self/task");
-	const struct dirent *e;
+	struct thread_search s = {.own_id = tid};
 
-	if (dir != NULL) {
-		do
-			e = readdir(dir);
-		while (e != NULL && status_read("/proc/self/task", atoi(e->d_name)).own_id != tid);
-		tid = e != NULL ? atoi(e->d_name) : 0;
-		closedir(dir);
-	}
+	if (!d->sees_callers && proc_list("/proc/self/task", &(long){0}, thread_differs, &s))
+		tid = s.found;
 	return tid != 0 && caller_may_run(tid, &(long){0}, &(long){0});
 }
 
@@ -183,7 +175,7 @@ bool
 thread_is_blocked(pid_t tid)
 {
 	char text[TEXT_BYTES];
-	const char *end = proc_read(tid, "stat", text) ? strrchr(text, ')') : NULL;
+	const char *end = text_read(tid, "stat", text, &(int){0}) ? strrchr(text, ')') : NULL;
 
 	return end != NULL && strncmp(end, ") D", 3) == 0;
 }
@@ -250,33 +242,37 @@ caller_descriptor(pid_t tid, int fd, uint64_t *ret_ino, off_t *ret_position)
 	const char *field;
 
 	snprintf(name, sizeof(name), "fdinfo/%d", fd);
-	field = proc_read(tid, name, text) ? strstr(text, "\nino:") : NULL;
+	field = text_read(tid, name, text, &(int){0}) ? strstr(text, "\nino:") : NULL;
 	return field != NULL && sscanf(field, " ino: %" SCNu64, ret_ino) == 1 &&
 	       sscanf(text, "pos: %" SCNd64, ret_position) == 1;
+}
+
+struct inode_search {
+	pid_t pid;
+	struct inode_list *list;
+};
+
+static bool
+descriptor_add(int fd, void *arg)
+{
+	const struct inode_search *s = arg;
+	uint64_t ino;
+
+	if (caller_descriptor(s->pid, fd, &ino, &(off_t){0}) && !inode_add(s->list, ino))
+		s->list->pid = 0; /* the next request tries again */
+	return true;
 }
 
 static void
 inodes_read(pid_t pid, struct inode_list *list)
 {
-	const struct dirent *e;
 	char path[32];
-	uint64_t ino;
-	DIR *dir;
 
 	list->pid = pid;
 	list->nr = 0;
-	list->read_ns = dfuse_now_ns();
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo", pid);
-	dir = opendir(path);
-	if (dir == NULL)
-		return;
-	while ((e = readdir(dir)) != NULL)
-		if (e->d_name[0] != '.' &&
-		    caller_descriptor(pid, atoi(e->d_name), &ino, &(off_t){0}) &&
-		    !inode_add(list, ino))
-			list->pid = 0;  /* the next request tries again */
+	proc_list(path, &(long){0}, descriptor_add, &(struct inode_search){pid, list});
 	list->read_ns = dfuse_now_ns(); /* a long list must not be old at once */
-	closedir(dir);
 }
 
 uint32_t
@@ -303,7 +299,7 @@ syscall_read(pid_t tid, char text[TEXT_BYTES])
 
 	if (tid == 0 || *slot == refusal)
 		return false;
-	proc_read_noting(tid, "syscall", text, &err);
+	text_read(tid, "syscall", text, &err);
 	if (err == EPERM || err == EACCES)
 		*slot = refusal;
 	return err == 0;
@@ -330,7 +326,7 @@ caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 	long number = caller_syscall(tid, ret_args);
 
 	for (int ms = 0; number == SYSCALL_RUNNING && ms < APPLY_MS; ms++) {
-		poll(NULL, 0, 1);
+		thread_sleep_ms(1);
 		number = caller_syscall(tid, ret_args);
 	}
 	return number;

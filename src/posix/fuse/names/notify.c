@@ -3,31 +3,16 @@
  *
  * Such a notification waits for the lock of a directory or a page, and the holder of that lock may
  * be waiting for dfuse. A thread that serves no requests therefore sends them.
- *
- * In most kernels not even SIGKILL ends that wait, and the thread keeps its descriptors meanwhile.
- * It therefore has a table of its own, with a clone of the device. The death of dfuse then closes
- * the device itself, which fails the requests that dfuse has read. If the thread waits for one that
- * nobody has read, only an abort of the connection ends it; see abort_dead_mounts in
- * mount-points.sh.
  */
-#include <fcntl.h>
-#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/param.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <sys/uio.h>
-#include <unistd.h>
 
-#include "base/os/compat.h"
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/serve/serve.h"
-#include "posix/fuse/takeover/takeover.h"
 
 enum { STOP_POLL_NS = 250000 };
 enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */
@@ -47,221 +32,26 @@ struct call {
 	max_align_t data[];
 };
 
-static _Atomic uint32_t sending_nr;
-static _Atomic bool halted;
-
-bool
-notifiers_halt(void)
-{
-	halted = true;
-	return sending_nr > 0;
-}
-
-/* Without a clone, as in a container that lacks /dev/fuse, the thread keeps the device itself. Its
- * name and the state tell the scripts which connection it has, and who else serves that. */
-static void
-sender_separate(const struct dfuse *d)
-{
-	uint32_t device_fd = fuse_session_fd(d->session);
-	char name[32];
-	int clone_fd;
-
-	if (!descriptors_unshare(d, (int[]){(int)device_fd, state_fd()}, 2))
-		return;
-	clone_fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
-	if (clone_fd >= 0 && ioctl(clone_fd, FUSE_DEV_IOC_CLONE, &device_fd) == 0)
-		dup3(clone_fd, (int)device_fd, O_CLOEXEC);
-	if (clone_fd >= 0)
-		close(clone_fd);
-	snprintf(name, sizeof(name), "notify%u", major(d->device) << 20 | minor(d->device));
-	prctl(PR_SET_NAME, name);
-}
-
-/* A thread that waits for an answer of dfuse survives SIGKILL too. If it had the device, the kernel
- * would never end the mount. */
-static void
-thread_separate(const struct notifier *t)
-{
-	if (t->kind == NOTIFIER_SENDS)
-		sender_separate(t->d);
-	else if (t->kind == NOTIFIER_CALLS)
-		descriptors_unshare(t->d, NULL, 0);
-}
-
-static void *
-notifier_run(void *arg)
-{
-	struct notifier *t = arg;
-
-	for (bool is_first = true;; is_first = false) {
-		struct notice *notice;
-
-		pthread_mutex_lock(&t->lock);
-		while (t->first == NULL && !t->ending)
-			pthread_cond_wait(&t->cond, &t->lock);
-		notice = t->first;
-		if (notice != NULL)
-			t->first = notice->next;
-		if (t->first == NULL)
-			t->last = &t->first;
-		if (notice != NULL && notice->wait != NULL && notice->sender != NULL)
-			*notice->sender = gettid();
-		pthread_mutex_unlock(&t->lock);
-		if (notice == NULL)
-			return NULL;
-		if (is_first)
-			thread_separate(t);
-		sending_nr++;
-		while (halted)
-			pause();
-		notice->send(t->d, notice);
-		sending_nr--;
-		pthread_mutex_lock(&t->lock);
-		t->unsent_nr--;
-		if (notice->wait != NULL) {
-			if (notice->wait->result != NULL)
-				memcpy(notice->wait->result, ((struct call *)notice)->data,
-				       ((struct call *)notice)->bytes);
-			notice->wait->done = true;
-			job_kick(notice->wait->worker);
-		}
-		pthread_mutex_unlock(&t->lock);
-		free(notice);
-		t->d->notice_nr--;
-	}
-}
-
-static int
-thread_add(struct notifier *t)
-{
-	int rc = pthread_create(&t->threads[t->thread_nr], NULL, notifier_run, t);
-
-	t->thread_nr += rc == 0;
-	return rc;
-}
-
-static void
-notifier_init(struct dfuse *d, struct notifier *t, enum notifier_kind kind, uint32_t thread_max)
-{
-	pthread_mutex_init(&t->lock, NULL);
-	pthread_cond_init(&t->cond, NULL);
-	t->d = d;
-	t->kind = kind;
-	t->last = &t->first;
-	t->thread_max = thread_max;
-}
-
-static void
-threads_dismiss(struct notifier *t)
+void
+notice_send(struct notifier *t, struct notice *notice)
 {
 	pthread_mutex_lock(&t->lock);
-	t->ending = true;
+	if (notice->wait != NULL && notice->sender != NULL)
+		*notice->sender = thread_self();
 	pthread_mutex_unlock(&t->lock);
-	pthread_cond_broadcast(&t->cond);
-}
-
-static void
-thread_stop(struct notifier *t)
-{
-	threads_dismiss(t);
-	while (t->thread_nr > 0)
-		pthread_join(t->threads[--t->thread_nr], NULL);
-}
-
-int
-notifier_start(struct dfuse *d)
-{
-	int rc;
-
-	notifier_init(d, &d->notifier, NOTIFIER_PREPARES, 1);
-	notifier_init(d, &d->relay, NOTIFIER_SENDS, 1);
-	notifier_init(d, &d->range_notifier, NOTIFIER_SENDS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->inode_lock_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->stat_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->call_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->flush_thread, NOTIFIER_CALLS, 1);
-	/* Most mounts need only these three. */
-	rc = thread_add(&d->notifier) ?: thread_add(&d->relay) ?: thread_add(&d->range_notifier);
-	if (rc != 0)
-		notifier_stop(d);
-	return rc;
-}
-
-void
-notifier_dismiss(struct dfuse *d)
-{
-	threads_dismiss(&d->relay);
-	threads_dismiss(&d->range_notifier);
-}
-
-void
-notifier_stop(struct dfuse *d)
-{
-	thread_stop(&d->notifier);
-	thread_stop(&d->relay);
-	thread_stop(&d->range_notifier);
-	thread_stop(&d->call_threads);
-	thread_stop(&d->inode_lock_threads);
-	thread_stop(&d->stat_threads);
-	thread_stop(&d->flush_thread);
-}
-
-/* Returns false if the threads have been dismissed, and may have ended. */
-static bool
-enqueue(struct notifier *t, struct notice *notice)
-{
-	bool is_queued;
-
-	notice->next = NULL;
+	notice->send(t->d, notice);
 	pthread_mutex_lock(&t->lock);
-	is_queued = !t->ending;
-	if (is_queued) {
-		t->d->notice_nr++;
-		*t->last = notice;
-		t->last = &notice->next;
-		if (++t->unsent_nr > t->thread_nr && t->thread_nr < t->thread_max)
-			thread_add(t);
+	t->unsent_nr--;
+	if (notice->wait != NULL) {
+		if (notice->wait->result != NULL)
+			memcpy(notice->wait->result, ((struct call *)notice)->data,
+			       ((struct call *)notice)->bytes);
+		notice->wait->done = true;
+		job_kick(notice->wait->worker);
 	}
 	pthread_mutex_unlock(&t->lock);
-	pthread_cond_signal(&t->cond);
-	return is_queued;
-}
-
-struct relayed {
-	struct notice notice;
-	void (*send)(struct dfuse *d, void *arg);
-	void *arg;
-	sem_t *sent;
-};
-
-static void
-relayed_send(struct dfuse *d, struct notice *notice)
-{
-	const struct relayed *r = (struct relayed *)notice;
-
-	if (!d->relay.ending)
-		r->send(d, r->arg);
-	sem_post(r->sent);
-}
-
-void
-notify_relay(struct dfuse *d, void (*send)(struct dfuse *d, void *arg), void *arg)
-{
-	struct relayed *r = malloc(sizeof(*r));
-	sem_t sent;
-
-	if (r == NULL) {
-		send(d, arg);
-		return;
-	}
-	sem_init(&sent, 0, 0);
-	*r = (struct relayed){.notice.send = relayed_send, .send = send, .arg = arg, .sent = &sent};
-	if (enqueue(&d->relay, &r->notice))
-		while (sem_wait(&sent) != 0)
-			;
-	else
-		free(r);
-	sem_destroy(&sent);
+	free(notice);
+	t->d->notice_nr--;
 }
 
 struct invalidation {
@@ -303,10 +93,11 @@ pages_invalidate(struct dfuse *d, fuse_ino_t id)
 void
 notify(struct dfuse *d, struct notice *notice)
 {
-	enqueue(&d->notifier, notice);
+	notifier_queue(&d->notifier, notice);
 }
 
-static bool
+/* Returns EIO if the notice is still to be sent, and ENOMEM if it never will be. */
+static int
 enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, struct notice_wait wait)
 {
 	const _Atomic pid_t *sender = notice->sender;
@@ -316,7 +107,10 @@ enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, stru
 
 	wait.worker = job_worker();
 	notice->wait = &wait;
-	enqueue(t, notice);
+	if (!notifier_queue(t, notice)) {
+		free(notice);
+		return ENOMEM;
+	}
 	while (!over) {
 		if (job_wait(wait.worker,
 			     until_ns > now_ns ? MIN(until_ns - now_ns, pause_ns) : 1) != 0)
@@ -330,13 +124,13 @@ enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, stru
 			notice->wait = NULL;
 		pthread_mutex_unlock(&t->lock);
 	}
-	return wait.done;
+	return wait.done ? 0 : EIO;
 }
 
 bool
 notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns)
 {
-	return enqueue_until(&d->notifier, notice, until_ns, (struct notice_wait){0});
+	return enqueue_until(&d->notifier, notice, until_ns, (struct notice_wait){0}) == 0;
 }
 
 static void
@@ -351,19 +145,13 @@ int
 call_in_thread(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
 	       size_t bytes, uint64_t until_ns)
 {
-	struct call *call = NULL;
+	struct call *call = malloc(sizeof(*call) + bytes);
 
-	pthread_mutex_lock(&t->lock);
-	if (t->thread_nr > 0 || thread_add(t) == 0)
-		call = malloc(sizeof(*call) + bytes);
-	pthread_mutex_unlock(&t->lock);
 	if (call == NULL)
 		return ENOMEM;
 	*call = (struct call){.notice.send = call_send, .fn = fn, .bytes = bytes};
 	memcpy(call->data, data, bytes);
-	return enqueue_until(t, &call->notice, until_ns, (struct notice_wait){.result = data})
-		   ? 0
-		   : EIO;
+	return enqueue_until(t, &call->notice, until_ns, (struct notice_wait){.result = data});
 }
 
 /* Not every libfuse can send the flag. */
@@ -381,7 +169,7 @@ name_expire(struct dfuse *d, fuse_ino_t dir, const char *name)
 	       .flags = EXPIRE_ONLY};
 	const struct iovec iov[] = {{&m, sizeof(m)}, {(char *)name, m.len + 1}};
 
-	if (writev(fuse_session_fd(d->session), iov, 2) < 0)
+	if (device_write(fuse_session_fd(d->session), iov, 2) < 0)
 		return; /* the kernel does not have the name */
 }
 
@@ -463,7 +251,7 @@ size_send(struct dfuse *d, struct notice *notice)
 	       .store = {.nodeid = flush->id, .offset = flush->off, .size = 1}};
 	const struct iovec iov[] = {{&m, sizeof(m)}, {NULL, 1}};
 
-	if (d->range_notifier.ending || writev(fuse_session_fd(d->session), iov, 2) < 0)
+	if (d->range_notifier.ending || device_write(fuse_session_fd(d->session), iov, 2) < 0)
 		return;
 }
 
@@ -488,7 +276,7 @@ range_send(struct node *n, struct flush like, struct notice_wait wait)
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
 	size_notification_begin(n);
-	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait);
+	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait) == 0;
 	size_notification_end(n);
 	d->range_waiter_nr -= async;
 	return sent                                                                  ? 0

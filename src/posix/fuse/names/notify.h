@@ -46,6 +46,8 @@ void notifier_dismiss(struct dfuse *d);
 void notifier_stop(struct dfuse *d);
 /* For a signal handler: begin no further notification. Returns whether one is under way. */
 bool notifiers_halt(void);
+/* In a thread of the notifier: send a notice, tell the job that waits for it, and free it. */
+void notice_send(struct notifier *t, struct notice *notice);
 /* Takes a notice from malloc() and frees it. */
 void notify(struct dfuse *d, struct notice *notice);
 /* In a job: queue a notification, and wait until it is sent. False: the time is over, and it is
@@ -58,10 +60,7 @@ bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
  */
 int call_in_thread(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
 		   size_t bytes, uint64_t until_ns);
-/* For the send() of a notice: run a function that only writes notifications, and wait for it. It
- * does not run once the mount is ending. */
-void notify_relay(struct dfuse *d, void (*send)(struct dfuse *d, void *arg), void *arg);
-/* The same for one notification: drop a name, or all pages and the attributes of a node. */
+/* With notify_relay(): drop a name, or all pages and the attributes of a node. */
 int name_invalidate(struct dfuse *d, fuse_ino_t dir, const char *name);
 int pages_invalidate(struct dfuse *d, fuse_ino_t id);
 /* Under notify_relay(): make the kernel look the name up again before it uses it. */

@@ -71,17 +71,15 @@ file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
 	int fd = all->fd;
 
 	if (fd < 0 && alias_path(d, node_id(n), path))
-		fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+		fd = kernel_open(path);
 	if (fd < 0)
 		return false;
-	sync_file_range(fd, 0, 0,
-			SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
-			    SYNC_FILE_RANGE_WAIT_AFTER);
+	kernel_write_back(fd);
 	node_lock(n);
 	all->fd = fd <= kept_fd_max && awaits_close_locked(n->opened) ? fd : -1;
 	node_unlock(n);
 	if (all->fd < 0)
-		close(fd);
+		kernel_close(fd);
 	return true;
 }
 

@@ -7,15 +7,10 @@
  * pages beyond it. A load of those pages can thus hold back its answer until no reader will look at
  * their zeros.
  */
-#include <dirent.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <sys/sysmacros.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/os/compat.h"
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
@@ -79,33 +74,33 @@ lowerings_of(const struct opened *o)
 }
 
 static bool
-path_stat(const struct dfuse *d, struct probe *p, const char *path, int flags)
+path_stat(const struct dfuse *d, struct probe *p, const char *path, bool asks)
 {
-	struct statx st;
+	struct path_status st;
 
-	if (statx(AT_FDCWD, path, flags, STATX_SIZE, &st) != 0)
+	if (!kernel_stat(path, asks, &st))
 		return false;
-	p->size = st.stx_size;
-	return st.stx_ino == p->ino && makedev(st.stx_dev_major, st.stx_dev_minor) == d->device;
+	p->size = st.size;
+	return st.ino == p->ino && st.device == d->device;
 }
 
 static bool
-alias_stat(const struct dfuse *d, struct probe *p, int flags)
+alias_stat(const struct dfuse *d, struct probe *p, bool asks)
 {
 	char path[PATH_MAX];
 
-	return alias_path(d, p->id, path) && path_stat(d, p, path, flags);
+	return alias_path(d, p->id, path) && path_stat(d, p, path, asks);
 }
 
 static bool
-descriptor_stat(const struct dfuse *d, struct probe *p, int fd, int flags)
+descriptor_stat(const struct dfuse *d, struct probe *p, int fd, bool asks)
 {
 	char path[48];
 	uint64_t ino;
 
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", p->tid, fd);
 	return caller_descriptor(p->tid, fd, &ino, &(off_t){0}) && ino == p->ino &&
-	       path_stat(d, p, path, flags);
+	       path_stat(d, p, path, asks);
 }
 
 /* Try the descriptor that was found last, and then the first argument of the thread's call. */
@@ -114,43 +109,45 @@ likely_descriptor_stat(const struct dfuse *d, struct probe *p)
 {
 	unsigned long args[SYSCALL_ARG_NR];
 
-	if (p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC))
+	if (p->fd >= 0 && descriptor_stat(d, p, p->fd, false))
 		return true;
 	p->fd = caller_syscall(p->tid, args) >= 0 && args[0] <= INT_MAX ? (int)args[0] : -1;
-	return p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC);
+	return p->fd >= 0 && descriptor_stat(d, p, p->fd, false);
+}
+
+struct descriptor_search {
+	const struct dfuse *d;
+	struct probe *probe;
+	int left_nr;
+};
+
+static bool
+descriptor_try(int fd, void *arg)
+{
+	struct descriptor_search *s = arg;
+
+	if (descriptor_stat(s->d, s->probe, fd, false))
+		s->probe->fd = fd;
+	return s->probe->fd < 0 && --s->left_nr > 0;
 }
 
 static void
 cached_size_get(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
-	const struct dirent *e = NULL;
 	char path[32];
-	DIR *dir;
 
 	p->allowed = true;
 	if (p->position == 0 && likely_descriptor_stat(d, p))
 		return;
 	p->fd = -1;
 	snprintf(path, sizeof(path), "/proc/%d/fd", p->tid);
-	dir = opendir(path);
-	if (dir == NULL) {
-		p->allowed = false;
+	p->allowed = proc_list(path, &p->position, descriptor_try,
+			       &(struct descriptor_search){d, p, SEARCH_NR});
+	if (p->fd >= 0)
 		p->position = 0;
-		return;
-	}
-	seekdir(dir, p->position);
-	for (int i = 0; i < SEARCH_NR && p->fd < 0 && (e = readdir(dir)) != NULL; i++) {
-		int fd = (int)strtol(e->d_name, NULL, 10);
-
-		if (descriptor_stat(d, p, fd, AT_STATX_DONT_SYNC))
-			p->fd = fd;
-	}
-	p->position = p->fd < 0 && e != NULL ? telldir(dir) : 0;
-	closedir(dir);
 }
 
-/* The kernel takes the lock before it finds that no file can have this attribute. */
 static bool
 inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id)
 {
@@ -162,9 +159,9 @@ inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id)
 	while (p.position != 0);
 	if (p.fd >= 0)
 		snprintf(path, sizeof(path), "/proc/%d/fd/%d", tid, p.fd);
-	else if (!alias_path(d, id, path) || !path_stat(d, &p, path, AT_STATX_DONT_SYNC))
+	else if (!alias_path(d, id, path) || !path_stat(d, &p, path, false))
 		return false;
-	(void)removexattr(path, "system.dfuse");
+	kernel_pass_lock(path);
 	return true;
 }
 
@@ -206,7 +203,7 @@ alias_size_get(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
 
-	p->allowed = alias_stat(d, p, AT_STATX_DONT_SYNC);
+	p->allowed = alias_stat(d, p, false);
 }
 
 /* The walk of the path asks dfuse, and may wait for the lock of the top directory. */
@@ -262,11 +259,11 @@ size_refresh(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
 
-	*p->runner = gettid();
+	*p->runner = thread_self();
 	if (p->tid != 0)
-		descriptor_stat(d, p, p->fd, AT_STATX_FORCE_SYNC);
+		descriptor_stat(d, p, p->fd, true);
 	else
-		alias_stat(d, p, AT_STATX_FORCE_SYNC);
+		alias_stat(d, p, true);
 }
 
 static void

@@ -66,13 +66,10 @@ call_get(const struct search *s, struct read_call *c)
 		c->off = (off_t)args[3];
 	/* NOLINTNEXTLINE(performance-no-int-to-ptr): an address of the caller */
 	c->iov[c->iov_nr++] = (struct iovec){(void *)args[1], args[2]};
-	if (vector) {
-		const struct iovec remote = {c->iov->iov_base, args[2] * sizeof(*c->iov)};
-		const struct iovec local = {c->iov, sizeof(c->iov)};
-		ssize_t len = process_vm_readv(s->tid, &local, 1, &remote, 1, 0);
-
-		c->iov_nr = MAX(len, 0) / sizeof(*c->iov);
-	}
+	if (vector)
+		c->iov_nr = proc_memory_read(s->tid, args[1], c->iov,
+					     MIN(args[2], IOV_MAX) * sizeof(*c->iov)) /
+			    sizeof(*c->iov);
 }
 
 /* The request may be only a part of the call. */
@@ -109,7 +106,7 @@ search_run(const struct dfuse *d, void *data)
 
 	s->found_nr = 0;
 	snprintf(path, sizeof(path), "/proc/%d/maps", s->tid);
-	f = fopen(path, "re");
+	f = proc_open(path);
 	if (f == NULL)
 		return;
 	while (getline(&line, &bytes, f) > 0) {

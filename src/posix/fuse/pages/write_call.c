@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -61,30 +60,6 @@ unsent_put(struct unsent *u)
 		free(u);
 }
 
-/* A fault could wait for this mount, or for a handler in the program. */
-static bool
-is_resident(pid_t tid, uintptr_t address, size_t len)
-{
-	enum { BATCH_NR = 256 };
-	const size_t page_bytes = getpagesize();
-
-	for (uintptr_t at = address / page_bytes * page_bytes; at < address + len;) {
-		uintptr_t pages[BATCH_NR];
-		int nodes[BATCH_NR];
-		size_t nr = 0;
-
-		for (; nr < BATCH_NR && at < address + len; at += page_bytes)
-			pages[nr++] = at;
-		/* Without destinations it moves nothing, and tells where each page is. */
-		if (syscall(SYS_move_pages, tid, nr, pages, nullptr, nodes, 0) != 0)
-			return false;
-		while (nr > 0)
-			if (nodes[--nr] < 0)
-				return false;
-	}
-	return true;
-}
-
 struct peek {
 	pid_t tid;
 	uintptr_t address; /* of the proof, which the unsent bytes follow */
@@ -93,17 +68,14 @@ struct peek {
 	bool is_done;
 };
 
-/* Both calls take the lock of the caller's address space, whose holder may wait for this mount. */
+/* This takes the lock of the caller's address space, whose holder may wait for this mount. */
 static void
 peek_run(const struct dfuse *d, void *data)
 {
 	struct peek *p = data;
 	const struct iovec local[] = {{p->proof, PROOF_BYTES}, {p->unsent->bytes, p->unsent->len}};
-	/* NOLINTNEXTLINE(performance-no-int-to-ptr): an address of the caller */
-	const struct iovec remote = {(void *)p->address, PROOF_BYTES + p->unsent->len};
 
-	p->is_done = is_resident(p->tid, p->address, remote.iov_len) &&
-		     process_vm_readv(p->tid, local, 2, &remote, 1, 0) == (ssize_t)remote.iov_len;
+	p->is_done = proc_resident_read(p->tid, p->address, local);
 	unsent_put(p->unsent);
 }
 
@@ -116,11 +88,10 @@ write_call_peek(struct dfuse *d, const struct write_call *call, const char *data
 	const off_t end = off + (off_t)size;
 	struct peek p = {.tid = call->tid,
 			 .address = call->address + (end - call->start) - PROOF_BYTES};
-	struct rlimit limit;
 	int rc;
 
 	if (size < PROOF_BYTES || off < call->start || call->end - end < (off_t)len ||
-	    prlimit(call->tid, RLIMIT_FSIZE, nullptr, &limit) != 0 || limit.rlim_cur < end + len)
+	    thread_file_size_limit(call->tid) < end + len)
 		return nullptr;
 	p.unsent = malloc(sizeof(*p.unsent) + len);
 	if (p.unsent == nullptr)

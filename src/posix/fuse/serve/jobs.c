@@ -1,10 +1,6 @@
 /* Jobs, and what code may ask of the one that it runs in. */
-#include <poll.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <unistd.h>
 
-#include "base/os/compat.h"
 #include "client/object/caller.h"
 #include "posix/fuse/serve/worker.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -214,8 +210,7 @@ writeback_arrived(void)
 bool
 requests_are_arriving(const struct dfuse *d)
 {
-	return poll(&(struct pollfd){.fd = d->server->fd, .events = POLLIN}, 1, 0) != 0 ||
-	       d->server->arriving_nr > 0;
+	return device_has_request(d->server->fd) || d->server->arriving_nr > 0;
 }
 
 /* Before Linux 6.16 a writeback is a copy, so dropping its page does not wait for it. Each turn of
@@ -255,7 +250,7 @@ request_charged_uid(void)
 bool
 request_is_own(void)
 {
-	return job_self()->worker->d->device != 0 && tgkill(getpid(), request_tid(), 0) == 0;
+	return job_self()->worker->d->device != 0 && thread_is_own(request_tid());
 }
 
 struct cache_entry **

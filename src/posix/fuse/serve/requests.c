@@ -1,7 +1,6 @@
 /* A request from its arrival to its answer. */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -373,7 +372,7 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 		job_insist(job);
 	}
 	ANSWER_LEAVES((struct dfuse *)userdata);
-	len = syscall(SYS_writev, fd, iov, nr);
+	len = device_write(fd, iov, nr);
 	err = errno;
 	if (out->unique != 0)
 		journal_end(out->unique);
@@ -408,7 +407,7 @@ writev(int fd, const struct iovec *iov, int nr)
 {
 	if (intercepted != NULL && fd == intercepted_fd)
 		return reply_write(fd, (struct iovec *)iov, nr, intercepted);
-	return syscall(SYS_writev, fd, iov, nr);
+	return device_write(fd, iov, nr);
 }
 
 int

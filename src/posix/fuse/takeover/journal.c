@@ -1,7 +1,6 @@
 /* The requests that dfuse has read and not answered. */
 #include <string.h>
 #include <sys/param.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -127,7 +126,7 @@ device_send(uint64_t unique, int code, const void *body, size_t bytes)
 	struct fuse_out_header out = {.len = sizeof(out) + bytes, .error = code, .unique = unique};
 	const struct iovec iov[] = {{&out, sizeof(out)}, {(void *)body, bytes}};
 
-	return syscall(SYS_writev, state_get()->device_fd, iov, 2) >= 0;
+	return device_write(state_get()->device_fd, iov, 2) >= 0;
 }
 
 /* Nobody would hear of a failed release, and a replacement leaves those that wait for locks. */

@@ -111,7 +111,7 @@ others_await(void)
 /* --- holds --- */
 
 /* Only a descriptor keeps the hold of a session. A mapping would last as long as a thread that
- * survives SIGKILL (names/notify.c), and the locks of killed programs with it. */
+ * survives SIGKILL (kernel/threads.c), and the locks of killed programs with it. */
 static bool
 hold_note(const void *hold, int fd)
 {
