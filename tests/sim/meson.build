@@ -276,6 +276,19 @@ test_sim_takes = executable('test_sim_takes', 'scenarios/delegation/test_takes.c
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_takes', test_sim_takes, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_takes_many', test_sim_takes, env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
+# dfuse on a scripted kernel. The harness, libdfs or the servers have functions of these names too.
+sim_dfuse_args = ['-O0', '-Ddaos_init=site_daos_init']
+foreach name : ['caller_in_group', 'inode_lookup', 'name_slot', 'node_close', 'node_get', 'node_open', 'state_create']
+  sim_dfuse_args += '-D@0@=dfuse_@0@'.format(name)
+endforeach
+sim_dfuse_lib = static_library('sim_dfuse', dfuse_cold_files, dfuse_warm_files, 'scenarios/mount/inode.c', 'scenarios/mount/tasks.c',
+  '../../src/base/os/cgroup.c', objects: libduns.extract_all_objects(recursive: false),
+  c_args: sim_dfuse_args, include_directories: inc, dependencies: [fuse3_dep, proto_headers_dep])
+test_sim_pages = executable('test_sim_pages', 'scenarios/mount/test_pages.c', 'scenarios/mount/site.c',
+  link_with: [sim_dfuse_lib, sim_dfs_lib], dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep, fuse3_dep])
+test('sim_pages', test_sim_pages, env: [unperturbed, 'SIM_RUNS=12'], suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_pages_many', test_sim_pages, args: ['search_shared_pages', 'search_sizes'], env: long_run + {'SIM_RUNS': '1200'},
+  suite: ['sim', 'long'], timeout: 3600)
 test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 600)
