@@ -259,7 +259,7 @@ ranges_note(struct call *c)
 	c->rep.version = c->svc->delegs.counter;
 	if (f == NULL || deleg->grant != c->m.grant || c->m.tag <= f->list_nr)
 		return 0;
-	f = realloc(f, sizeof(*f) + list->nr * sizeof(*f->ranges));
+	f = realloc(deleg->follower, sizeof(*f) + list->nr * sizeof(*f->ranges));
 	if (f == NULL)
 		return -DER_NOMEM;
 	deleg->follower = f;
