@@ -28,6 +28,7 @@ long_write_ends_exactly() {
 	second_mount
 	long_write bad_pointer
 	long_write size_limit
+	long_write killed
 }
 
 fills_exactly() {

@@ -32,7 +32,7 @@ class OtherSplit(AssertionError):
     """The call has stood still at another size."""
 
 
-def write_around(fd: int, first_bytes: int, between) -> int:
+def write_around(fd: int, first_bytes: int, between, write=libc.write) -> int:
     """Write first_bytes and a page in one call. Run between() when the former are stored, and return the call's result."""
     room, last = mmap.mmap(-1, 2 * MIB + PAGE, mmap.MAP_PRIVATE), bytearray(b"w" * PAGE)
     room[:2 * MIB] = b"w" * 2 * MIB
@@ -42,7 +42,7 @@ def write_around(fd: int, first_bytes: int, between) -> int:
     fcntl.ioctl(faults, UFFDIO_REGISTER, struct.pack("4Q", missing, PAGE, MODE_MISSING, 0))
     size = there.stat().st_size
     with ThreadPoolExecutor() as pool:
-        call = pool.submit(libc.write, fd, ctypes.c_void_p(missing - first_bytes), first_bytes + PAGE)
+        call = pool.submit(write, fd, ctypes.c_void_p(missing - first_bytes), first_bytes + PAGE)
         try:
             os.read(faults, 32)
             if there.stat().st_size != size + first_bytes:
@@ -94,7 +94,8 @@ def truncated_after_early_bytes(kept: int) -> tuple[int, bytes]:
     """The first part stores the rest of its chunk too, unless dfuse has missed the moment to see the call."""
     for _ in range(20):
         with contextlib.suppress(OtherSplit), opened(os.O_WRONLY, MIB // 2) as fd:
-            return write_around(fd, 3 * MIB // 2, lambda: os.truncate(there, kept)), there.read_bytes()
+            count = write_around(fd, 3 * MIB // 2, lambda: os.truncate(there, kept), lambda *args: libc.pwrite(*args, ctypes.c_long(MIB // 2)))
+            return count, there.read_bytes()
     raise OtherSplit
 
 

@@ -44,7 +44,7 @@ write_call_get(const struct node *n, bool is_patient)
 	    !caller_descriptor(call.tid, (int)args[0], &ino, &position) || ino != node_ino(n))
 		return call;
 	call.start = has_offset ? (off_t)args[3] : position;
-	if (nr == SYS_write || nr == SYS_pwrite64) {
+	if (nr == SYS_pwrite64) {
 		const size_t kernel_max = INT_MAX / getpagesize() * getpagesize();
 
 		call.address = args[1];

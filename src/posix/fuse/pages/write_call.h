@@ -8,7 +8,7 @@
 struct write_call {
 	pid_t tid;
 	off_t start;       /* in the file; -1: unknown; INT64_MAX: it need not be one write */
-	off_t end;         /* only of a call with one buffer, else 0 */
+	off_t end;         /* only of a pwrite(), else 0 */
 	uintptr_t address; /* of that buffer */
 };
 

@@ -6,6 +6,7 @@ import random
 import resource
 import signal
 import sys
+import time
 from pathlib import Path
 
 MIB, PAGE = 1 << 20, mmap.PAGESIZE
@@ -21,7 +22,7 @@ os.write(fd, HEADER)
 
 
 def write() -> int:
-    return max(0, libc.write(fd, ctypes.c_void_p(address + SKEW), CALL_BYTES))
+    return max(0, libc.pwrite(fd, ctypes.c_void_p(address + SKEW), CALL_BYTES, ctypes.c_long(len(HEADER))))
 
 
 def check(*counts: int) -> None:
@@ -47,6 +48,21 @@ def size_limit():
     resource.setrlimit(resource.RLIMIT_FSIZE, (7 * MIB // 2,) * 2)
     assert write() == 7 * MIB // 2 - len(HEADER)
     check(7 * MIB // 2 - len(HEADER))
+
+
+def killed():
+    """The next write through a shared descriptor follows all that the dead process has stored."""
+    child = os.fork()
+    if child == 0:
+        os.write(fd, data * 4)
+        os._exit(0)
+    while os.stat(there).st_size < 2 * MIB:
+        time.sleep(0.002)
+    os.kill(child, signal.SIGKILL)
+    os.waitpid(child, 0)
+    os.write(fd, b"end")
+    stored = Path(there).read_bytes()
+    assert stored == HEADER + (data * 4)[:len(stored) - len(HEADER) - 3] + b"end"
 
 
 def full_pool():
