@@ -4,7 +4,7 @@
 
 default_tests container_quota project_quota
 full_tests top_names_count user_directories_turned_off user_directories shared_at_the_limit shared_rollback users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
-	rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
+	long_write_beside_logs rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -506,4 +506,25 @@ rebuilt_data_counts_once() { # the drive holds enough for a rebuild in parts, an
 	for i in 1 2 3 4 5; do counts_once; done # each query is a round, and the cap ends after two
 	write "$work/a/more" 1
 	unmount "$work/a"
+}
+
+# The write needs nearly all of the margin beyond the limit, while the logs' engines hold allowances.
+long_write_beside_logs() {
+	local i logs=()
+	daos container create --type=POSIX --file-oclass RP_3GX tank long
+	daos container set-prop tank long quota:40MiB
+	two_mounts long
+	for i in $(seq 8); do
+		while [ ! -e "$work/long-ended" ]; do
+			write "$work/b/log$i" 1 8K 2>/dev/null || true
+			sleep 0.5
+		done &
+		logs+=($!)
+	done
+	eventually test -s "$work/b/log8"
+	over_quota timeout 40 env LD_PRELOAD="$prefix/lib64/libioil.so" dd if=/dev/zero of="$work/a/file" bs=100M count=1
+	touch "$work/long-ended"
+	wait "${logs[@]}"
+	unmount_both
+	daos container destroy tank long
 }

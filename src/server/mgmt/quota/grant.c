@@ -25,6 +25,7 @@ tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account
 	uint64_t margin = max_u64(limit / 100, u == QUOTA_BYTES ? MARGIN_BYTES : 0);
 	uint64_t taken = used + sub_or_zero(t->reserved[u], quota_amount_get(m->unspent, u));
 	uint64_t room = used < limit ? sub_or_zero(limit + limit / 200, taken) : 0;
+	uint64_t reachable = used < limit ? limit + margin - used : 0;
 	uint64_t first = quota_amount_get(m->first_need, u);
 	uint64_t part =
 	    max_u64(room / (2 * (t->holder_nr + 1)), min_u64(room, quota_amount_get(m->need, u)));
@@ -33,14 +34,14 @@ tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account
 		part = first <= sub_or_zero(limit + margin, taken) ? first : 0;
 	/* If a large need, such as a reservation, fails only because of other engines' allowances,
 	 * those get no more than they need for a while. */
-	if (part < first && used + first <= limit)
+	if (part < first && first <= reachable)
 		t->starved_round = l->round;
 	else if (t->starved_round + 1 >= l->round && t->starved_round != 0)
 		part = min_u64(part, quota_amount_get(m->need, u));
 	if (first != 0 && used + first > limit)
 		t->unmet_ns[u] = l->began_ns;
 	*allowance = min_u64(*allowance, part);
-	*most = min_u64(*most, used < limit ? limit + margin - used : 0);
+	*most = min_u64(*most, reachable);
 }
 
 /* Tell whether updates that take no allowance, such as renames, have raised the usage too far
