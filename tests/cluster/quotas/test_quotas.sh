@@ -512,17 +512,18 @@ rebuilt_data_counts_once() { # the drive holds enough for a rebuild in parts, an
 long_write_beside_logs() {
 	local i logs=()
 	daos container create --type=POSIX --file-oclass RP_3GX tank long
-	daos container set-prop tank long quota:40MiB
+	daos container set-prop tank long quota:35MiB
 	two_mounts long
 	for i in $(seq 8); do
 		while [ ! -e "$work/long-ended" ]; do
-			write "$work/b/log$i" 1 8K 2>/dev/null || true
+			dd if=/dev/zero of="$work/b/log$i" bs=8K seek=8 count=1 conv=notrunc 2>/dev/null || true
 			sleep 0.5
 		done &
 		logs+=($!)
 	done
 	eventually test -s "$work/b/log8"
-	over_quota timeout 40 env LD_PRELOAD="$prefix/lib64/libioil.so" dd if=/dev/zero of="$work/a/file" bs=100M count=1
+	sleep 2 # the allowances grow
+	over_quota timeout 20 env LD_PRELOAD="$prefix/lib64/libioil.so" dd if=/dev/zero of="$work/a/file" bs=100M seek=1 count=1
 	touch "$work/long-ended"
 	wait "${logs[@]}"
 	unmount_both
