@@ -4,7 +4,7 @@ install_man('daos_metrics.1', 'self_test.1', 'daos_remote.1')
 install_man('daos_s3.8', 'daos-deploy.8', 'daos-csi.8')
 install_man('libpil4dfs.7', 'libioil.7', 'libdaos.7')
 install_man('launch-dfuse-with-caching.sh.1', 'launch-dfuse_user_clush.sh.1')
-install_man('launch-dfuse_perf.sh.1', 'daos-agent-dir.sh.1', 'daos-prologue.sh.8', 'daos-epilogue.sh.8')
+install_man('launch-dfuse_perf.sh.1', 'daos-agent-dir.sh.1', 'daos-prologue.sh.8', 'daos-epilogue.sh.8', 'daos-pbs-hook.8')
 if have['server']
   install_man('daos_server.8', 'vos_dump.8', 'daos-local.1')
 endif

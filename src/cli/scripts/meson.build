@@ -13,6 +13,10 @@ foreach name : ['launch-dfuse-with-caching.sh', 'launch-dfuse_user_clush.sh']
 endforeach
 install_data('job-nodes.sh', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
 install_data('job-hooks.sh', 'mount-points.sh', install_dir: 'share/daos', install_mode: 'rw-r--r--')
+foreach file : ['hook.py', 'hooks.qmgr']
+  configure_file(input: 'pbs' / file, output: file, configuration: paths + {'datadir': get_option('prefix') / 'share'},
+    install_dir: 'share/daos/pbs', install_mode: 'rw-r--r--')
+endforeach
 
 foreach module, other : {'daos': 'daos_perf', 'daos_perf': 'daos'}
   install_data(
