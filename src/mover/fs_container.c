@@ -69,7 +69,7 @@ container_create(const struct fs_node *dir, const char *name, const struct fs_ne
 	int rc;
 
 	dfs_obj_known(dir->obj, &parent);
-	/* A directory whose class is named never widens. */
+	/* Below level 11, a directory whose class is named does not widen. */
 	if (S_ISDIR(n->mode) && parent.e.oclass == 0 &&
 	    what.oclass == dir->fs->dfs->attr.da_dir_oclass_id)
 		what.oclass = 0;

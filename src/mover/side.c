@@ -564,6 +564,8 @@ side_create(struct ui *ui, struct side *s, const json_t *settings)
 	if (rc != 0)
 		return ui_fail_der(ui, rc, "%s: the properties for the container are not valid",
 				   s->text);
+	if (json_is_true(json_object_get(settings, "narrow_dirs")))
+		strcpy(attr.da_hints, "dir:single");
 	if (attr.da_props != NULL && !has_defaults)
 		default_rd_fac_restore(attr.da_props);
 	if (!s->is_remote) {
@@ -600,11 +602,13 @@ side_defaults_add(const struct side *s, json_t *settings)
 
 	dfs_query(s->fs.dfs, &attr);
 	if (dfs_dir_class_is_usual(s->fs.dfs))
-		attr.da_dir_oclass_id = OC_UNKNOWN; /* naming it would keep directories narrow */
+		attr.da_dir_oclass_id = OC_UNKNOWN; /* the destination's pool chooses */
 	json_object_set_new(settings, "defaults",
 			    json_pack("[III]", (json_int_t)attr.da_dir_oclass_id,
 				      (json_int_t)attr.da_file_oclass_id,
 				      (json_int_t)attr.da_chunk_size));
+	if (dfs_dirs_stay_narrow(s->fs.dfs))
+		json_object_set_new(settings, "narrow_dirs", json_true());
 }
 
 static dev_t

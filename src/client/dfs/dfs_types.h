@@ -47,7 +47,7 @@ enum entry_flags {
 	E_OPENED = 1 << 12,     /* it has left an entry while it was open; OPENED_AKEY says which */
 	E_HANDED_OUT = 1 << 13, /* a program with the array's handle may write at any time */
 	E_EXPORTED = 1 << 14,   /* other processes may use it without an open delegation */
-	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen: it never widens */
+	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen */
 	E_HEADER = 1 << 17,      /* a directory whose side object has never had its time */
 	/* migrate/README.md: */
 	E_MIGRATED = 1 << 20,       /* the file's array has another id than the file */

@@ -9,6 +9,7 @@
 
 struct dc_placement {
 	bool needs_mark; /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
+	bool widens_named; /* a directory widens although its class was named */
 	uint32_t rd_fac;
 	uint32_t class_fac;  /* what default classes tolerate; at least rd_fac */
 	uint64_t cell_bytes; /* of erasure codes */

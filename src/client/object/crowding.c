@@ -2,6 +2,7 @@
 #include "client/lib/placement.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/fills.h"
+#include "proto/feature.h"
 
 /* The size of a new file is not known. Each of these chunks counts half as much as the last. */
 enum { FIRST_CHUNKS = 4 };
@@ -15,6 +16,7 @@ dc_cont_placement(daos_handle_t coh)
 	if (cont == NULL)
 		return p;
 	p.needs_mark = (cont->place_flags & PLACE_VERSION_1) != 0;
+	p.widens_named = (pool_features(cont->pool) & FEAT_LEVEL_11) != 0;
 	p.rd_fac = cont->redun_fac;
 	p.class_fac = cont_class_fac(cont);
 	p.cell_bytes = cont->ec_cell_bytes;

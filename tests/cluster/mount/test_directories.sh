@@ -4,7 +4,7 @@
 without_redundancy "a replicated directory cannot widen on three targets"
 
 default_tests widened_under_commands
-full_tests widened_to_smaller_pool widened_after_restore widened_under_quota widened_in_full_pool
+full_tests widened_to_smaller_pool widened_after_restore widened_under_quota widened_in_full_pool backup_keeps_narrow_hint
 
 setup() {
 	qs --ranks 3 --size 1GiB --no-copy
@@ -134,4 +134,13 @@ widened_in_full_pool() {
 	eventually touch m/d/{21..30}
 	unmount "$work/m"
 	unmount "$work/plain"
+}
+
+backup_keeps_narrow_hint() {
+	daos container create --type=POSIX --dir-oclass=S1 --hints=dir:single tank single
+	daos container create --type=POSIX --dir-oclass=S1 tank named
+	daos filesystem backup daos://tank/single daos://tank/single_copy
+	daos filesystem backup daos://tank/named daos://tank/named_copy
+	says dir:single daos container query tank single_copy
+	omits dir:single daos container query tank named_copy
 }

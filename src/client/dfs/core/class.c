@@ -77,6 +77,14 @@ hints_want_widest(const char *hints)
 	return hint_of(hints, false, &hint) == 0 && hint != DAOS_OCH_SHD_TINY;
 }
 
+bool
+hints_want_narrow_dirs(const char *hints)
+{
+	daos_oclass_hints_t hint;
+
+	return hint_of(hints, true, &hint) == 0 && hint == DAOS_OCH_SHD_TINY;
+}
+
 int
 class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
 	      daos_oclass_id_t *ret)

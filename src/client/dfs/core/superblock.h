@@ -41,6 +41,7 @@ uint8_t automatic_of(daos_handle_t coh, const struct sb *sb);
 
 /* Is the automatic class of files as wide as the pool? */
 bool hints_want_widest(const char *hints);
+bool hints_want_narrow_dirs(const char *hints);
 uint32_t class_data_cells(daos_oclass_id_t cid); /* 0: it has no parity */
 /* Find the class that the automatic choice gives in this container, by asking for an object id. */
 int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,

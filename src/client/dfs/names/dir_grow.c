@@ -7,6 +7,7 @@
 #include "client/dfs/names/names.h"
 #include "client/dfs/widen/extension.h"
 #include "client/dfs/widen/layout.h"
+#include "client/lib/placement.h"
 
 enum { PROBE_EVERY = 128 }; /* delayed names */
 
@@ -30,12 +31,22 @@ dfs_dir_class_is_usual(dfs_t *dfs)
 	       !sb.dir_class_named;
 }
 
+bool
+dfs_dirs_stay_narrow(const dfs_t *dfs)
+{
+	return hints_want_narrow_dirs(dfs->attr.da_hints);
+}
+
 static bool
-has_default_class(struct dfs_inode *dir)
+may_widen(struct dfs_inode *dir)
 {
 	const struct dfs_entry e = inode_entry(dir);
 
-	return (e.flags & (E_STAMPED | E_NAMED_CLASS)) == E_STAMPED && !is_dir_class(e.oclass) &&
+	if ((e.flags & E_STAMPED) == 0)
+		return false;
+	if (dc_cont_placement(dir->dfs->coh).widens_named)
+		return !dfs_dirs_stay_narrow(dir->dfs);
+	return (e.flags & E_NAMED_CLASS) == 0 && !is_dir_class(e.oclass) &&
 	       daos_obj_id2class(dir->oid) == dir->dfs->attr.da_dir_oclass_id &&
 	       dfs_dir_class_is_usual(dir->dfs);
 }
@@ -87,7 +98,7 @@ dir_grown(struct dfs_inode *dir)
 	if (dfs->widen_names != 0) {
 		if (dc_random() % (dfs->widen_names / 8 + 1) == 0)
 			widen_start(dir, dfs->widen_names);
-	} else if (atomic_exchange(&dir->should_widen, false) && has_default_class(dir)) {
+	} else if (atomic_exchange(&dir->should_widen, false) && may_widen(dir)) {
 		widen_start(dir, DIR_WIDEN_NAMES / 2);
 	}
 }

@@ -10,7 +10,9 @@
 __attribute__((visibility("default"))) int dfs_extension_class(dfs_obj_t *dir,
 							       daos_oclass_id_t *ret_class);
 
-/* Tell whether nobody has named the container's class for directories, so that they may widen. */
+/* Tell whether nobody has named the container's class for directories. */
 __attribute__((visibility("default"))) bool dfs_dir_class_is_usual(dfs_t *dfs);
+/* Tell whether the container has the hint dir:single, with which no directory widens. */
+__attribute__((visibility("default"))) bool dfs_dirs_stay_narrow(const dfs_t *dfs);
 
 #endif

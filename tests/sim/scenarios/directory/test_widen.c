@@ -5,6 +5,7 @@
 
 #include "../delegation/host.h"
 #include "client/dfs/export/hints.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "store/dev/mem.h"
 
@@ -56,22 +57,19 @@ dirs_close(struct site *s)
 	}
 }
 
-/* With even seeds directories have the default class, with two replicas. widen_names: as
- * DFS_WIDEN_NAMES. */
 static struct site *
-site_open(uint64_t seed, uint32_t widen_names)
+site_open_with(uint64_t seed, uint32_t widen_names, dfs_attr_t attr, uint64_t features_held_back)
 {
 	struct sc_conf conf = {.seed = seed,
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = 2,
 			       .client_nr = 1,
-			       .node_lease_s = 300};
-	dfs_attr_t attr = {.da_dir_oclass_id = seed % 2 == 0 ? OC_UNKNOWN : OC_S1,
-			   .da_file_oclass_id = seed % 2 == 0 ? OC_RP_2GX : OC_SX};
+			       .node_lease_s = 300,
+			       .features_held_back = features_held_back};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
-	s->copies = seed % 2 == 0;
+	s->copies = attr.da_dir_oclass_id != OC_S1;
 	sc_open_tank(&s->sc, &conf, 32 << 20, 32 << 20);
 	for (uint32_t h = 0; h < HOST_NR; h++) {
 		host_open(&s->hosts[h], &s->sc, h, h == 0 ? &attr : NULL);
@@ -80,6 +78,17 @@ site_open(uint64_t seed, uint32_t widen_names)
 	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
 	dirs_open(s, OC_UNKNOWN);
 	return s;
+}
+
+/* With even seeds directories have the default class, with two replicas. widen_names: as
+ * DFS_WIDEN_NAMES. */
+static struct site *
+site_open(uint64_t seed, uint32_t widen_names)
+{
+	const dfs_attr_t attr = {.da_dir_oclass_id = seed % 2 == 0 ? OC_UNKNOWN : OC_S1,
+				 .da_file_oclass_id = seed % 2 == 0 ? OC_RP_2GX : OC_SX};
+
+	return site_open_with(seed, widen_names, attr, 0);
 }
 
 static void
@@ -202,25 +211,60 @@ dir_renew(struct site *s, daos_oclass_id_t cid)
 
 /* --- by the advice of the targets --- */
 
+/* Fill the directory, and close the site. */
+static void
+growth_check(struct site *s, bool widens)
+{
+	const daos_obj_id_t base = s->dirs[0]->oid;
+	uint32_t base_nr = 0;
+
+	files_create(s, 0, 0, DIR_WIDEN_NAMES * 2 / 3);
+	SC_CHECK(!is_widened(s));
+	files_create(s, 0, DIR_WIDEN_NAMES * 2 / 3, NAMES_MAX);
+	SC_CHECK(is_widened(s) == widens);
+	for (uint32_t i = NAMES_MAX - 100; i < NAMES_MAX; i++) {
+		daos_obj_id_t object = slot_object(slot_in(s->dirs[0]->inode, name_of(i).text));
+
+		base_nr += same_oid(object, base);
+		SC_CHECK(class_failures(daos_obj_id2class(object)) ==
+			 class_failures(daos_obj_id2class(base)));
+	}
+	SC_CHECK(widens ? base_nr < 5 : base_nr == 100);
+	all_check(s);
+	site_close(s);
+}
+
+/* With odd seeds mkdir names the class. */
 static void
 grows(uint64_t seed)
 {
 	struct site *s = site_open(2 * seed, 0);
-	const bool named = seed % 2 == 1;
-	uint32_t base_nr = 0;
 
-	if (named)
+	if (seed % 2 == 1)
 		dir_renew(s, daos_obj_id2class(s->dirs[0]->oid));
-	files_create(s, 0, 0, DIR_WIDEN_NAMES * 2 / 3);
-	SC_CHECK(!is_widened(s));
-	files_create(s, 0, DIR_WIDEN_NAMES * 2 / 3, NAMES_MAX);
-	SC_CHECK(is_widened(s) == !named);
-	for (uint32_t i = NAMES_MAX - 100; i < NAMES_MAX; i++)
-		base_nr += same_oid(slot_object(slot_in(s->dirs[0]->inode, name_of(i).text)),
-				    s->dirs[0]->oid);
-	SC_CHECK(named ? base_nr == 100 : base_nr < 5);
-	all_check(s);
-	site_close(s);
+	growth_check(s, true);
+}
+
+/* The container names a stronger class than the default. With odd seeds it declines widening. */
+static void
+grows_with_named_class(uint64_t seed)
+{
+	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_3G1, .da_file_oclass_id = OC_RP_2GX};
+
+	strcpy(attr.da_hints, seed % 2 == 1 ? "file:max,dir:single" : "file:single");
+	growth_check(site_open_with(seed, 0, attr, 0), seed % 2 == 0);
+}
+
+/* Only a directory of the default class widens. With odd seeds mkdir names that class. */
+static void
+grows_at_level_10(uint64_t seed)
+{
+	struct site *s =
+	    site_open_with(seed, 0, (dfs_attr_t){.da_file_oclass_id = OC_RP_2GX}, FEAT_LEVEL_11);
+
+	if (seed % 2 == 1)
+		dir_renew(s, daos_obj_id2class(s->dirs[0]->oid));
+	growth_check(s, seed % 2 == 0);
 }
 
 static bool
@@ -817,6 +861,8 @@ main(int argc, char **argv)
 						 {"renamed_in_group", renamed_in_group},
 						 {"budget", budget},
 						 {"grows", grows},
+{"grows_with_named_class", grows_with_named_class},
+{"grows_at_level_10", grows_at_level_10},
 						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
