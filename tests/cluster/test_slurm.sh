@@ -38,6 +38,7 @@ slurm_start() {
 	CONF
 	mkdir slurm slurm.{a,b} bin
 	for hook in ssh clush pdsh; do ln -s /bin/false bin/$hook; done
+	printf '#!/bin/sh -x\nexec %s "$@"\n' "$(command -v srun)" | install -D /dev/stdin traced/srun
 	slurmctld -D &
 	for node in a b; do unshare --mount slurmd -D -N $node & done
 }
@@ -65,6 +66,7 @@ slurm_steps() {
 		said=$(launch-dfuse.sh $pool:job 2>&1)
 		srun sh -c "touch $dir/\$SLURMD_NODENAME"
 		[ "$(job-nodes.sh ls $dir | sort | xargs)" = "a a b b" ]
+		PATH=$PWD/../traced:$PATH job-nodes.sh true 2>&1 | grep -e --network=no_vni
 		launch-dfuse.sh $pool:nosuch 2>said || grep "failed on b" said
 		clean-dfuse.sh $pool:job
 		touch first'

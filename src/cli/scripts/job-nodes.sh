@@ -120,9 +120,10 @@ srun_leave() {
 }
 
 [ ${#components[@]} -gt 1 ] || components=("${#nodes[@]}")
+# With a VNI of its own, a step could not reach the servers on Slingshot. Other networks ignore that option.
 step_for() { # step_for COMPONENT: sets `step` to the srun with one task on each of its nodes
 	step=(env -u LD_PRELOAD -u SLURM_LABELIO srun --job-name=daos --nodes="${components[$1]}" --ntasks="${components[$1]}"
-		--ntasks-per-node=1 --overlap --whole --cpu-bind=none --mpi=none --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/)
+		--ntasks-per-node=1 --overlap --whole --cpu-bind=none --mpi=none --network=no_vni --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/)
 	[ ${#components[@]} = 1 ] || step+=(--het-group="$1")
 }
 

@@ -610,6 +610,7 @@ net_conf_of(const struct client *client)
 	}
 	conf.conn_max = net_conn_max_from_env();
 	conf.auth_key = fabric_setting("D_PROVIDER_AUTH_KEY");
+	conf.servers_key = client->info != NULL ? client->info->fabric_auth_key : NULL;
 	conf.provider = fabric_setting("D_PROVIDER");
 	if (conf.provider == NULL && client->info != NULL && client->info->provider[0] != '\0')
 		conf.provider = client->info->provider;

@@ -8,7 +8,7 @@
 #include <daos_types.h>
 
 struct dc_placement {
-	bool needs_mark; /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
+	bool needs_mark;   /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
 	bool widens_named; /* a directory widens although its class was named */
 	uint32_t rd_fac;
 	uint32_t class_fac;  /* what default classes tolerate; at least rd_fac */

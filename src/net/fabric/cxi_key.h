@@ -10,8 +10,14 @@ struct cxi_key {
 	uint16_t vni;
 };
 
-/* Choose the key for that adapter; text may be NULL. Returns -DER_NONEXIST if the provider is to
- * choose one, and logs the reason for -DER_INVAL. */
-int cxi_key_choose(const char *text, const char *adapter, struct cxi_key *key);
+/* A service, and the VNIs from first.vni on. */
+struct cxi_keys {
+	struct cxi_key first;
+	uint32_t nr; /* 0: the provider chooses a key. Only an engine has more than one. */
+};
+
+struct net_conf;
+/* Choose the keys for that adapter. Logs the reason for -DER_INVAL. */
+int cxi_keys_choose(const struct net_conf *conf, const char *adapter, struct cxi_keys *keys);
 
 #endif

@@ -52,6 +52,7 @@
 #include "base/mem.h"
 #include "base/sanitize.h"
 #include "net/fabric/ofi_internal.h"
+#include "net/fabric/ofi_newer.h"
 #include "net/fabric/tcp_sock.h"
 #include "runtime/fork_gen.h"
 
@@ -127,6 +128,7 @@ struct ofi_ep {
 	struct fid_domain *domain;
 	struct fid_cq *cq;
 	struct fid_av *av;
+	fi_addr_t *vni_handles; /* of av, if it has a range of Slingshot's VNIs */
 	struct fid_ep *ep;
 	struct xs_source src;
 	bool src_added;
@@ -265,12 +267,17 @@ static int
 peer_set(struct ofi_ep *ep, struct fab_peer *peer, const struct ofi_address *address)
 {
 	fi_addr_t addr;
+	int rc;
 
 	if (peer_is_at(peer, address))
 		return 0;
 	peer_unset(ep, peer);
-	if (fi_av_insert(ep->av, address->bytes, 1, &addr, 0, NULL) != 1)
-		return -DER_INVAL;
+	if (ep->vni_handles != NULL)
+		rc = ofi_cxi_address_insert(ep->net, ep->av, ep->vni_handles, address, &addr);
+	else
+		rc = fi_av_insert(ep->av, address->bytes, 1, &addr, 0, NULL) == 1 ? 0 : -DER_INVAL;
+	if (rc != 0)
+		return rc;
 	peer->addr = addr;
 	peer->address = *address;
 	return 0;
@@ -489,13 +496,14 @@ op_ended(struct ofi_ep *ep, struct ofi_op *op, size_t len, int rc)
 static uint32_t
 cq_error(struct ofi_ep *ep)
 {
-	struct fi_cq_err_entry err = {0};
-	ssize_t n = fi_cq_readerr(ep->cq, &err, 0);
+	struct ofi_cq_err_entry room = {0};
+	const struct fi_cq_err_entry *err = &room.entry;
+	ssize_t n = fi_cq_readerr(ep->cq, &room.entry, 0);
 
 	if (n <= 0)
 		return 0;
-	if (err.op_context != NULL)
-		op_ended(ep, err.op_context, 0, err.err != 0 ? ofi_err(-err.err) : -DER_HG);
+	if (err->op_context != NULL)
+		op_ended(ep, err->op_context, 0, err->err != 0 ? ofi_err(-err->err) : -DER_HG);
 	return 1;
 }
 
@@ -813,6 +821,9 @@ ep_objects(struct ofi_ep *ep)
 	rc = fi_av_open(ep->domain, &av_attr, &ep->av, NULL);
 	if (rc != 0)
 		return ofi_failed(net, "fi_av_open", rc);
+	rc = ofi_cxi_range_insert(net, ep->av, &ep->vni_handles);
+	if (rc != 0)
+		return rc;
 	rc = fi_endpoint(ep->domain, ep->info, &ep->ep, NULL);
 	if (rc != 0)
 		return ofi_failed(net, "fi_endpoint", rc);
@@ -834,6 +845,8 @@ ep_name(struct ofi_ep *ep, uint16_t port)
 
 	if (rc != 0)
 		return ofi_failed(ep->net, "fi_getname", rc);
+	if (ep->net->cxi)
+		ofi_cxi_address_complete(ep->net, &address);
 	memcpy(&ep->sin, address.bytes, sizeof(ep->sin));
 	if (ep->net->ip)
 		return ip_uri(provider, &ep->sin, ep->base.uri, sizeof(ep->base.uri));
@@ -915,6 +928,7 @@ ofi_ep_close(struct fab_ep *base)
 	fid_close(ep->domain);
 	if (ep->info != NULL)
 		ep->net->lib.freeinfo(ep->info);
+	free(ep->vni_handles);
 	free(ep->rx_mem);
 	free(ep->rx);
 	free(ep);

@@ -4,6 +4,7 @@
 
 #include <rdma/fabric.h>
 
+#include "net/fabric/cxi_key.h"
 #include "net/fabric/fabric.h"
 #include "net/fabric/ofi_address.h"
 
@@ -31,7 +32,8 @@ struct ofi_net {
 	bool sleep_trick; /* the first item of the list at the top of fabric_ofi.c */
 	uint64_t exposed_flags; /* for the registration of memory that peers reach */
 	bool cxi;               /* Slingshot */
-	bool pins;              /* as in struct fab_ep */
+	struct cxi_keys cxi_keys;
+	bool pins; /* as in struct fab_ep */
 };
 
 int ofi_err(ssize_t rc);
@@ -40,8 +42,18 @@ int ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc);
 
 /* --- ofi_cxi.c --- */
 
-/* Set the authorisation key in info. text is as in net_conf.auth_key. */
-int ofi_cxi_key_set(struct fi_info *info, const char *text);
+/* Check the library, and choose the keys. Call it before the process's first fi_getinfo(). */
+int ofi_cxi_prepare(struct ofi_net *net, const struct net_conf *conf, const char *adapter);
+/* Ask for the protocol and the keys. Returns libfabric's code. */
+int ofi_cxi_hints_set(const struct ofi_net *net, struct fi_info *hints);
+/* Let an endpoint accept all VNIs of a range, before it is enabled. The caller frees *ret_handles,
+ * which stays NULL without a range. */
+int ofi_cxi_range_insert(const struct ofi_net *net, struct fid_av *av, fi_addr_t **ret_handles);
+/* Append the VNI to an endpoint's address, which is unique only within that. */
+void ofi_cxi_address_complete(const struct ofi_net *net, struct ofi_address *address);
+/* Insert such an address into an address vector that has a range. */
+int ofi_cxi_address_insert(const struct ofi_net *net, struct fid_av *av, const fi_addr_t *handles,
+			   const struct ofi_address *address, fi_addr_t *ret_addr);
 /* Configure a cxi domain. Call it before the domain has an endpoint or a registration. */
 int ofi_cxi_domain_set(const struct ofi_net *net, struct fid_domain *domain);
 /* Return how many receive buffers an endpoint posts. */

@@ -24,6 +24,7 @@
 #include "base/mem.h"
 #include "net/fabric/fabric_internal.h"
 #include "net/fabric/ofi_internal.h"
+#include "net/fabric/ofi_newer.h"
 #include "net/rpc/rpc.h"
 
 enum { DOMAIN_LEN = 64 };
@@ -138,10 +139,6 @@ library_name(const struct ofi_net *net)
 static void
 environment_set(const char *name)
 {
-	/* Hardware matching ends a process whose adapter runs out of room for unexpected messages.
-	 */
-	if (strcmp(name, "cxi") == 0)
-		setenv("FI_CXI_RX_MATCH_MODE", "hybrid", 0);
 	/* Newer releases give each endpoint 1,024 buffers of this size, by default 16 MiB in all.
 	 * Messages arrive in our own buffers. */
 	if (strcmp(name, "net") == 0)
@@ -178,25 +175,41 @@ info_get(struct ofi_net *net, const char *node, const char *domain)
 	hints->fabric_attr->prov_name = strdup(library_name(net));
 	if (domain != NULL)
 		hints->domain_attr->name = strdup(domain);
-	rc = net->lib.getinfo(MIN(known, net->lib.version()), node, NULL,
-			      node != NULL ? FI_SOURCE : 0, hints, &net->info);
+	rc = net->cxi ? ofi_cxi_hints_set(net, hints) : 0;
+	if (rc == 0)
+		rc = net->lib.getinfo(net->cxi ? OFI_NEWER_API : MIN(known, net->lib.version()),
+				      node, NULL, node != NULL ? FI_SOURCE : 0, hints, &net->info);
 	net->lib.freeinfo(hints);
 	return rc;
 }
 
 /* A provider with IP addresses finds the domain itself. The others name it after the adapter. */
 static int
-info_choose(struct ofi_net *net, const char *interface, const char *domain)
+info_choose(struct ofi_net *net, const struct net_conf *conf, const char *interface)
 {
+	const char *domain = conf->domain;
 	char ip[INET6_ADDRSTRLEN], adapter[DOMAIN_LEN];
 	/* cxi would read the start of an IP address as the number of an adapter. */
 	int rc = net->cxi ? -FI_ENODATA : info_get(net, ip_host_text(&net->addr, ip), domain);
 
 	if (domain == NULL && net_adapter_of("/sys", interface, adapter, sizeof(adapter)))
 		domain = adapter;
+	if (net->cxi && domain != NULL) {
+		int err = ofi_cxi_prepare(net, conf, domain);
+
+		if (err != 0)
+			return err;
+	}
 	if (rc != 0 && !net->ip && domain != NULL)
 		rc = info_get(net, NULL, domain);
-	if (rc != 0)
+	if (rc != 0 && net->cxi_keys.nr > 0)
+		log_err(
+		    "libfabric has no provider cxi for adapter %s with service %u and %u VNIs "
+		    "from %u on: %s; check 'fi_info -p cxi' and 'cxi_service list', or name this "
+		    "node's service in D_PROVIDER_AUTH_KEY",
+		    domain, net->cxi_keys.first.svc_id, net->cxi_keys.nr, net->cxi_keys.first.vni,
+		    net->lib.strerror(-rc));
+	else if (rc != 0)
 		log_err(
 		    "libfabric has no provider %s for interface %s (domain %s): %s; 'fi_info -l' "
 		    "lists those that it has",
@@ -247,9 +260,7 @@ net_setup(struct ofi_net *net, const struct net_conf *conf, const char *provider
 	net->pins = net->cxi || strcmp(library_name(net), "verbs;ofi_rxm") == 0;
 	if (strcmp(library_name(net), "verbs;ofi_rxm") == 0)
 		net->exposed_flags = OFI_MR_NOCACHE;
-	rc = info_choose(net, interface, conf->domain);
-	if (rc == 0 && net->cxi)
-		rc = ofi_cxi_key_set(net->info, conf->auth_key);
+	rc = info_choose(net, conf, interface);
 	if (rc != 0)
 		return rc;
 	rc = net->lib.fabric(net->info->fabric_attr, &net->fabric, NULL);

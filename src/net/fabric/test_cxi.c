@@ -47,14 +47,16 @@ endpoint_try(struct net *net, struct xs *xs, bool serves)
 }
 
 static int
-network_try(const char *key, bool serves)
+conf_try(struct net_conf conf, bool serves)
 {
-	struct net_conf conf = {.interface = "lo", .domain = "cxi1", .auth_key = key};
 	struct net *net;
 	struct env env;
 	struct xs *xs;
-	int rc = net_open_ofi(&conf, "cxi", &net);
+	int rc;
 
+	conf.interface = "lo";
+	conf.domain = "cxi1";
+	rc = net_open_ofi(&conf, "cxi", &net);
 	if (rc != 0)
 		return rc;
 	env_init_real(&env);
@@ -67,12 +69,18 @@ network_try(const char *key, bool serves)
 	return rc;
 }
 
+static int
+network_try(const char *key, bool serves)
+{
+	return conf_try((struct net_conf){.auth_key = key, .engine = serves}, serves);
+}
+
 static void
 test_before_mpi(void **state)
 {
 	assert_int_equal(network_try(NULL, false), 0);
-	assert_true(provider.in_force.hybrid);
 	assert_true(provider.defaults.key_cache && provider.defaults.optimized_mrs); /* for MPI */
+	assert_true(provider.caches_registrations);
 }
 
 static void
@@ -80,29 +88,29 @@ test_after_mpi(void **state)
 {
 	provider_init();
 	assert_int_equal(network_try(NULL, false), 0);
-	assert_true(provider.in_force.hybrid);
 }
 
 static void
 test_user_settings(void **state)
 {
 	setenv("FI_CXI_OPTIMIZED_MRS", "1", 1);
-	setenv("FI_CXI_RX_MATCH_MODE", "software", 1);
 	assert_int_equal(network_try(NULL, false), 0);
-	assert_false(provider.in_force.hybrid);
 }
 
 static void
 test_old_provider(void **state)
 {
-	provider = (struct provider){.version = FI_VERSION(1, 15), .has_no_commands = true};
+	provider.version = FI_VERSION(2, 2);
 	assert_int_equal(network_try(NULL, false), -DER_NOTSUPPORTED);
-	provider.initialized = false;
-	setenv("FI_CXI_PROV_KEY_CACHE", "0", 1);
-	setenv("FI_CXI_OPTIMIZED_MRS", "0", 1);
-	setenv("FI_CXI_MR_MATCH_EVENTS", "1", 1);
-	assert_int_equal(network_try(NULL, false), 0);
-	assert_true(provider.in_force.hybrid);
+	provider = (struct provider){.version = FI_VERSION(2, 3), .has_no_commands = true};
+	assert_int_equal(network_try(NULL, false), -DER_NOTSUPPORTED);
+}
+
+static void
+test_engine_has_no_cache(void **state)
+{
+	assert_int_equal(network_try(NULL, true), 0);
+	assert_false(provider.caches_registrations);
 }
 
 static void
@@ -126,13 +134,16 @@ expect_key(const char *text, uint32_t svc_id, uint16_t vni)
 static void
 test_keys(void **state)
 {
-	static const char *const bad[] = {"",     "7",    "7:",   ":7",      "7:65536",
-					  "-1:7", "7:7x", "7:7:", "7:7:1:1", "4294967296:7"};
+	static const char *const bad[] = {
+	    "",     "7",    "7:",      ":7",           "7:65536",   "-1:7",
+	    "7:7x", "7:7:", "7:7:1:1", "4294967296:7", "7:1:32769", "7:9:65536"};
 
 	for (size_t i = 0; i < countof(bad); i++)
 		assert_int_equal(network_try(bad[i], false), -DER_INVAL);
 	expect_key(NULL, 0, 0);
 	expect_key("3:9", 3, 9);
+	expect_key("3:9:8", 3, 9);
+	expect_key("3:9:9", 3, 9);
 	assert_int_equal(net_auth_key_check("ofi+cxi", "0:0:1"), 0);
 	assert_int_equal(network_try("0:9", false), -DER_INVAL);
 	assert_int_equal(network_try("3:0", false), -DER_INVAL);
@@ -150,6 +161,155 @@ test_keys(void **state)
 	expect_key(NULL, 6, 102);
 }
 
+static void
+expect_told(const char *servers_key, uint32_t svc_id, uint16_t vni)
+{
+	assert_int_equal(conf_try((struct net_conf){.servers_key = servers_key}, false), 0);
+	assert_int_equal(provider.key.svc_id, svc_id);
+	assert_int_equal(provider.key.vni, vni);
+}
+
+static void
+test_key_of_servers(void **state)
+{
+	expect_told("", 0, 0);
+	expect_told("0:0:2", 0, 0);
+	expect_told("0:9", 0, 0);
+	expect_told("4:64512", 4, 64512);
+	expect_told("4:64512:65535", 4, 64512);
+	assert_int_equal(conf_try((struct net_conf){.servers_key = "3:64512"}, false),
+			 -DER_NONEXIST);
+	assert_int_equal(
+	    conf_try((struct net_conf){.servers_key = "3:64512", .auth_key = "4:64512"}, false), 0);
+
+	setenv("SLINGSHOT_DEVICES", "cxi0,cxi1", 1);
+	setenv("SLINGSHOT_SVC_IDS", "5,6", 1);
+	setenv("SLINGSHOT_VNIS", "1116,1115,64529", 1);
+	expect_told("", 6, 64529);
+	expect_told("4:64512", 4, 64512);
+	expect_told("4:64529", 6, 64529);
+	expect_told("4:64512:64528", 4, 64512);
+	expect_told("4:64512:65535", 6, 64529);
+	expect_key("4:64512:65535", 6, 64529);
+	assert_string_equal(getenv("SLINGSHOT_VNIS"), "1116,1115,64529");
+}
+
+/* --- sending --- */
+
+struct node {
+	struct env env;
+	struct xs *xs;
+	struct net *net;
+	struct fab_ep *ep;
+	uint32_t sending_nr;
+};
+
+static void
+node_open(struct node *n, const char *key, bool engine)
+{
+	const struct net_conf conf = {
+	    .interface = "lo", .domain = "cxi1", .auth_key = key, .engine = engine};
+
+	*n = (struct node){0};
+	env_init_real(&n->env);
+	assert_int_equal(
+	    xs_create(&(struct xs_conf){.name = "t", .env = &n->env, .cpu = -1}, &n->xs), 0);
+	assert_int_equal(net_open_ofi(&conf, "cxi", &n->net), 0);
+	assert_int_equal(fab_ep_open(n->net, &(struct fab_ep_conf){.xs = n->xs}, &n->ep), 0);
+}
+
+/* The next node is another process. */
+static void
+node_close(struct node *n)
+{
+	fab_ep_close(n->ep);
+	xs_destroy(n->xs);
+	net_close(n->net);
+	assert_int_equal(provider.open_nr, 0);
+	assert_int_equal(new_process(NULL), 0);
+}
+
+static void
+send_ended(struct fab_tx *tx, int rc)
+{
+	struct node *n = tx->arg;
+
+	assert_int_equal(rc, -DER_UNREACH);
+	n->sending_nr--;
+	fab_tx_free(n->ep, tx);
+}
+
+/* Send long messages that nobody takes. Each must come back. */
+static int
+messages_send(struct node *n, const char *uri, uint32_t nr)
+{
+	struct fab_peer *peer;
+	int rc = fab_peer_open(n->ep, uri, NULL, &peer);
+
+	if (rc != 0)
+		return rc;
+	for (; n->sending_nr < nr; n->sending_nr++) {
+		struct fab_tx *tx = fab_tx_alloc(n->ep, FAB_MSG_MAX);
+
+		assert_non_null(tx);
+		tx->len = FAB_MSG_MAX;
+		tx->done = send_ended;
+		tx->arg = n;
+		assert_int_equal(fab_send(n->ep, peer, tx), 0);
+	}
+	for (uint32_t turn = 0; turn < 100 * nr && n->sending_nr > 0; turn++)
+		(void)xs_step(n->xs);
+	assert_int_equal(n->sending_nr, 0);
+	fab_peer_close(n->ep, peer);
+	return 0;
+}
+
+static void
+client_uri(const char *key, char uri[FAB_URI_MAX])
+{
+	struct node client;
+
+	node_open(&client, key, false);
+	assert_int_equal(provider.protocol, OFI_PROTO_CXI_RNR); /* as the engines' */
+	strcpy(uri, client.ep->uri);
+	node_close(&client);
+}
+
+static void
+test_dead_client(void **state)
+{
+	char uri[FAB_URI_MAX];
+	struct node engine;
+
+	client_uri("4:64512", uri);
+	node_open(&engine, "4:64512", true);
+	assert_int_equal(messages_send(&engine, uri, 2 * RENDEZVOUS_MAX), 0);
+	node_close(&engine);
+}
+
+static void
+test_range(void **state)
+{
+	char inside[FAB_URI_MAX], last[FAB_URI_MAX], outside[FAB_URI_MAX];
+	struct node engine;
+
+	client_uri("5:64529", inside);
+	client_uri("6:65535", last);
+	client_uri("7:64511", outside);
+	node_open(&engine, "4:64512:65535", true);
+	assert_int_equal(provider.vni_nr, 1024);
+	assert_int_equal(messages_send(&engine, inside, 1), 0);
+	assert_int_equal(provider.sent_vni, 64529);
+	assert_int_equal(messages_send(&engine, last, 1), 0);
+	assert_int_equal(provider.sent_vni, 65535);
+	assert_int_equal(messages_send(&engine, engine.ep->uri, 1), 0);
+	assert_int_equal(provider.sent_vni, 64512);
+	assert_int_equal(messages_send(&engine, outside, 1), -DER_INVAL);
+	assert_int_equal(messages_send(&engine, "ofi+cxi://0101010101010101fc0000", 1), -DER_INVAL);
+	node_close(&engine);
+	assert_int_equal(network_try("4:64000:65535", true), -DER_INVAL);
+}
+
 int
 main(void)
 {
@@ -160,6 +320,10 @@ main(void)
 	    cmocka_unit_test_setup(test_old_provider, new_process),
 	    cmocka_unit_test_setup(test_queues, new_process),
 	    cmocka_unit_test_setup(test_keys, new_process),
+	    cmocka_unit_test_setup(test_key_of_servers, new_process),
+	    cmocka_unit_test_setup(test_engine_has_no_cache, new_process),
+	    cmocka_unit_test_setup(test_dead_client, new_process),
+	    cmocka_unit_test_setup(test_range, new_process),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -45,9 +45,12 @@ struct net_conf {
 	/* "lo", "eth0"; a comma list is refused. NULL: the one by which `toward`
 	 * is reached; else the first that is up, loopback if there is no other. */
 	const char *interface;
-	const char *toward;   /* URI of some peer, or NULL */
-	const char *domain;   /* of libfabric; NULL: that of the interface */
-	const char *auth_key; /* as text; NULL: the provider's default */
+	const char *toward;      /* URI of some peer, or NULL */
+	const char *domain;      /* of libfabric; NULL: that of the interface */
+	const char *auth_key;    /* as text; NULL: by servers_key, or the provider's default */
+	const char *servers_key; /* the auth_key of the engines, or NULL */
+	bool
+	    engine; /* it accepts all that auth_key allows, and may set the process's environment */
 	/* TCP sockets: also between endpoints on one host, which have a shorter way. */
 	bool no_local;
 	/* Bound on the connections of all endpoints (fabric/tcp_bound.c); 0 = none. */

@@ -45,7 +45,7 @@ struct keeper {
 	struct ms_conn *conn;
 	struct nics *nics;
 	char interface[IF_NAMESIZE]; /* of net; empty: it never changes */
-	char provider[RPC_URI_MAX], toward[RPC_URI_MAX];
+	char provider[RPC_URI_MAX], toward[RPC_URI_MAX], servers_key[RPC_URI_MAX];
 };
 
 /* --- for the lease --- */
@@ -72,12 +72,14 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info, const struct mac
 	    .interface = getenv("D_INTERFACE"),
 	    .domain = getenv("D_DOMAIN"),
 	    .auth_key = getenv("D_PROVIDER_AUTH_KEY"),
+	    .servers_key = info->fabric_auth_key,
 	    .provider = info->provider[0] != '\0' ? info->provider : NULL,
 	    .toward = info->ranks[0]->uri,
 	};
 	int rc = 0;
 
 	snprintf(k->provider, sizeof(k->provider), "%s", info->provider);
+	snprintf(k->servers_key, sizeof(k->servers_key), "%s", conf.servers_key);
 	snprintf(k->toward, sizeof(k->toward), "%s", conf.toward);
 	if (k->net == NULL && k->nics != NULL && conf.interface == NULL && conf.domain == NULL)
 		(void)ip_choose(NULL, conf.toward, &(union ip_addr){0}, k->interface);
@@ -104,6 +106,7 @@ network_move(struct keeper *k, const struct nic *nic)
 	const struct net_conf conf = {.interface = nic->interface,
 				      .domain = nic->domain,
 				      .auth_key = getenv("D_PROVIDER_AUTH_KEY"),
+				      .servers_key = k->servers_key,
 				      .provider = k->provider[0] != '\0' ? k->provider : NULL,
 				      .toward = k->toward};
 	struct rpc_ep *ep;

@@ -409,6 +409,7 @@ options_parse(int argc, char **argv)
 		return refuse("--nvme-roles needs a digit from 1 to 7 for each --nvme");
 	o->conf.ms_uris = o->uris;
 	o->net.conn_max = net_conn_max_from_env();
+	o->net.engine = true;
 	o->net.auth_key = getenv("D_PROVIDER_AUTH_KEY"); /* other users can read a command line */
 	return 0;
 }

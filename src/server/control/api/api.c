@@ -164,7 +164,8 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct cal
 	bool with_key = id != NULL && caller->roles == CERT_AGENT;
 	struct mac_key key;
 	struct call call = {.api = api};
-	Mgmt__AttachInfoRep *rep = NULL;
+	const char *auth_key = server_conf_net(&api->c.conf->engines[0]).auth_key;
+	Mgmt__AttachInfoRep *rep = NULL, answer;
 	uint8_t *buf;
 	size_t len;
 	int rc;
@@ -182,11 +183,14 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct cal
 	if (with_key)
 		rc = key_of_agent(&id->system_key,
 				  key_number_make(rep->key_serial, caller->expires_s), &key);
-	rep->encrypt_fabric = server_conf_encrypts(api->c.conf, rep->provider);
-	len = mgmt__attach_info_rep__get_packed_size(rep);
+	answer = *rep;
+	answer.encrypt_fabric = server_conf_encrypts(api->c.conf, rep->provider);
+	if (auth_key != NULL && net_auth_key_check(rep->provider, auth_key) == 0)
+		answer.fabric_auth_key = (char *)auth_key;
+	len = mgmt__attach_info_rep__get_packed_size(&answer);
 	buf = rc == 0 ? malloc(len + 1) : NULL;
 	if (buf != NULL)
-		mgmt__attach_info_rep__pack(rep, buf);
+		mgmt__attach_info_rep__pack(&answer, buf);
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
 	return buf == NULL ? MHD_NO
 			   : send_body(conn, 200, "application/octet-stream", buf, len,

@@ -266,8 +266,9 @@ check_auth_key(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 	rc = net_auth_key_check(e->provider, e->fabric_auth_key);
 	if (rc == -DER_INVAL)
 		return conf_bad(err, conf->file, key,
-				"it must be two numbers or three, SERVICE_ID:VNI[:INDEX], with a "
-				"VNI below 65536");
+				"it must be two numbers or three: SERVICE_ID:VNI, "
+				"SERVICE_ID:FIRST_VNI:LAST_VNI or SERVICE_ID:0:INDEX, with at most "
+				"32768 VNIs below 65536");
 	if (rc != 0 && (!shared || idx == 0))
 		conf_warn(conf->file, key, "it has an effect only with provider ofi+cxi");
 	return 0;
@@ -447,6 +448,12 @@ server_conf_encrypts(const struct server_conf *conf, const char *provider)
 struct net_conf
 server_conf_net(const struct conf_engine *e)
 {
+	static const char variable[] = "D_PROVIDER_AUTH_KEY=";
+	const char *key = e->fabric_auth_key;
+
+	for (unsigned i = 0; i < e->env_vars_count; i++)
+		if (strncmp(e->env_vars[i], variable, strlen(variable)) == 0)
+			key = e->env_vars[i] + strlen(variable);
 	return (struct net_conf){
-	    .provider = e->provider, .interface = e->fabric_iface, .auth_key = e->fabric_auth_key};
+	    .provider = e->provider, .interface = e->fabric_iface, .auth_key = key};
 }

@@ -861,8 +861,8 @@ main(int argc, char **argv)
 						 {"renamed_in_group", renamed_in_group},
 						 {"budget", budget},
 						 {"grows", grows},
-{"grows_with_named_class", grows_with_named_class},
-{"grows_at_level_10", grows_at_level_10},
+						 {"grows_with_named_class", grows_with_named_class},
+						 {"grows_at_level_10", grows_at_level_10},
 						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
