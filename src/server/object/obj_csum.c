@@ -58,8 +58,7 @@ obj_sums_pull(struct obj_sums_in *in, struct rpc_in *rpc, const struct obj_rw *m
 
 	if (in->own == NULL || in->bytes == 0)
 		return 0;
-	return rpc_bulk_pull(rpc, &desc, rpc_bulk_desc_size(&desc) - in->bytes, &iov, 1,
-			     rpc->deadline_ns);
+	return obj_pull(rpc, &desc, rpc_bulk_desc_size(&desc) - in->bytes, &iov, 1);
 }
 
 void

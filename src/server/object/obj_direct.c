@@ -31,6 +31,7 @@
 #include "base/hash.h"
 #include "base/iov.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_attended.h"
 #include "net/rpc/rpc_credit.h"
@@ -126,9 +127,48 @@ obj_direct_ended(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	svc->stats.direct_nr += rc == 0;
 	if (rc == 0 && m != NULL)
 		rpc_credit_earn(in, &(struct rpc_bulk_desc){.bytes = m->bulk, .len = m->bulk_len});
-	if (rc == -DER_AGAIN)
-		slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns =
-		    xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;
+	if (rc == -DER_AGAIN) {
+		struct obj_direct_slot *slot = slot_of(svc, rpc_peer_uri(in->peer));
+
+		if (xs_now_ns(svc->xs) >= slot->relay_until_ns)
+			obj_stall_note(svc, in);
+		slot->relay_until_ns = xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;
+	}
+}
+
+void
+obj_stall_note(struct obj_svc *svc, const struct rpc_in *in)
+{
+	slot_of(svc, rpc_peer_uri(in->peer))->stalled_ns = xs_now_ns(svc->xs);
+}
+
+bool
+obj_stall_concerns(struct obj_svc *svc, const struct rpc_in *in)
+{
+	const struct obj_frame *frame = in->priv;
+
+	return frame != NULL && frame->begin_ns < slot_of(svc, rpc_peer_uri(in->peer))->stalled_ns;
+}
+
+static uint64_t
+pull_limit_ns(const struct iovec *iov, uint32_t iov_nr)
+{
+	return PULL_MS * MS_NS + iov_total(iov, (int)iov_nr) * PULL_NS_PER_BYTE;
+}
+
+int co_fn
+obj_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t off, const struct iovec *iov,
+	 uint32_t iov_nr)
+{
+	struct obj_frame *frame = in->priv;
+	int rc;
+
+	if (frame == NULL || !frame->is_piece)
+		return rpc_bulk_pull(in, desc, off, iov, iov_nr, in->deadline_ns);
+	rc = rpc_bulk_pull(in, desc, off, iov, iov_nr,
+			   xs_now_ns(co_xs()) + 2 * pull_limit_ns(iov, iov_nr));
+	frame->has_stalled |= rc == -DER_TIMEDOUT;
+	return rc;
 }
 
 static int
@@ -144,13 +184,12 @@ int co_fn
 obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
 		const struct rpc_bulk_desc *desc, const struct iovec *iov, uint32_t iov_nr)
 {
-	uint64_t now = xs_now_ns(svc->xs), bytes = iov_total(iov, (int)iov_nr);
+	uint64_t now = xs_now_ns(svc->xs);
 	int rc;
 
 	if (now < slot_of(svc, uri)->refuse_until_ns)
 		return -DER_AGAIN;
-	rc = rpc_bulk_pull_from(in, uri, desc, iov, iov_nr,
-				now + PULL_MS * 1000000ull + bytes * PULL_NS_PER_BYTE);
+	rc = rpc_bulk_pull_from(in, uri, desc, iov, iov_nr, now + pull_limit_ns(iov, iov_nr));
 	return rc != 0 ? pull_failed(svc, uri, rc) : 0;
 }
 

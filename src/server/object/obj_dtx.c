@@ -50,6 +50,7 @@ struct update {
 	struct obj_origin origin; /* with a URI: members pull from there */
 	bool unpulled;            /* our own copy is still there too */
 	struct rpc_bulk *bulk;
+	struct iovec copy; /* of data that has too many segments for a bulk */
 };
 
 static int
@@ -164,6 +165,14 @@ update_expose_bulk(struct update *u)
 	struct iovec *more = NULL;
 	uint32_t nr = u->iov_nr;
 
+	if (nr >= RPC_BULK_SEG_MAX) {
+		u->copy = (struct iovec){.iov_base = mem_alloc(u->bytes), .iov_len = u->bytes};
+		if (u->copy.iov_base == NULL)
+			return -DER_NOMEM;
+		(void)iov_to_buf(iov, (int)nr, 0, u->copy.iov_base, u->bytes);
+		iov = &u->copy;
+		nr = 1;
+	}
 	if (u->m->sums.in_bulk && u->sums.bytes > 0) {
 		more = mem_calloc(nr + 1, sizeof(*more));
 		if (more == NULL)
@@ -272,6 +281,7 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (u.origin.uri != NULL)
 		obj_direct_ended(svc, in, u.m, rc);
 	rpc_bulk_destroy(u.bulk);
+	free(u.copy.iov_base);
 	free(u.own_iov);
 	if (rc == 0 && io.stages)
 		rc = obj_staged_add(svc, m, u.c.map_ver, (struct staged_lead){.is_leader = true},

@@ -20,6 +20,8 @@ struct obj_frame {
 	bool has_body;           /* an update of an entry with the data of a small file */
 	bool keeps_inode;        /* of those: it changes nothing that a mount caches */
 	bool exempt;             /* see obj_locks_exempt() */
+	bool is_piece;           /* an update that is being staged */
+	bool has_stalled;        /* of those: its client has not sent the data in time */
 	struct cont_update update;
 	struct delegs_pass pass;
 	const daos_key_t *dkey;
@@ -229,6 +231,15 @@ int co_fn obj_direct_pull_own(struct obj_svc *svc, struct rpc_in *in,
 			      uint32_t iod_nr);
 /* How such a change ended. m is NULL for a transaction. */
 void obj_direct_ended(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, int rc);
+/* Pull from the sender of a request. A piece has little time for that, because a client has many of
+ * them in flight, and each holds buffers. */
+int co_fn obj_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t off,
+		   const struct iovec *iov, uint32_t iov_nr);
+/* The client of this request has not sent data in time. */
+void obj_stall_note(struct obj_svc *svc, const struct rpc_in *in);
+/* Has that happened since this request arrived? Then it must not wait for its data too. A client
+ * that is only slow repeats it. */
+bool obj_stall_concerns(struct obj_svc *svc, const struct rpc_in *in);
 /* Member: from the client at uri. -DER_AGAIN: the data have to be relayed. */
 int co_fn obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
 			  const struct rpc_bulk_desc *desc, const struct iovec *iov,

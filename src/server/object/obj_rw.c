@@ -125,7 +125,7 @@ update_fill(struct rpc_in *in, const struct obj_rw *m, struct vos_update *up, ui
 	if (rc != 0)
 		return rc;
 	if (m->rw_flags & OBJ_RW_BULK)
-		rc = rpc_bulk_pull(in, &desc, 0, iov, nr, in->deadline_ns);
+		rc = obj_pull(in, &desc, 0, iov, nr);
 	else if (iov_from_buf(iov, (int)nr, 0, m->inl, bytes) != bytes)
 		rc = -DER_INVAL;
 	free(own);
@@ -142,7 +142,7 @@ slice_pull(void *arg, uint64_t off, const struct iovec *iov, uint32_t iov_nr)
 {
 	const struct pull *p = arg;
 
-	return rpc_bulk_pull(p->in, &p->desc, off, iov, iov_nr, p->in->deadline_ns);
+	return obj_pull(p->in, &p->desc, off, iov, iov_nr);
 }
 
 int co_fn
@@ -255,6 +255,8 @@ update_admitted(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (rc != 0)
 		return rc;
 	rc = obj_queue_wait(svc, in, &svc->bufs, bytes, &taken);
+	if (rc == 0 && (m->rw_flags & OBJ_RW_BULK) != 0 && obj_stall_concerns(svc, in))
+		rc = -DER_AGAIN;
 	if (rc == 0 && obj_is_ec(m->head.oid))
 		rc = obj_ec_update_lead(svc, in, m, cont, bytes, refusal, ret_epoch);
 	else if (rc == 0 && redundant)
@@ -323,6 +325,22 @@ obj_rw_from_client(struct obj_rw *m)
 		m->iods[i].iod_flags &= DAOS_COND_MASK;
 }
 
+/* A client that is too slow for windows loses them, and then sends one piece at a time. */
+static int co_fn
+piece_stage(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
+	    uint64_t *ret_epoch)
+{
+	struct obj_frame *frame = in->priv;
+	int rc;
+
+	frame->is_piece = true;
+	rc = obj_update_entered(svc, in, m, cont, ret_epoch);
+	if (!frame->has_stalled)
+		return rc;
+	obj_stall_note(svc, in);
+	return WINDOW_LOST;
+}
+
 /* Store an update, unless it has OBJ_COND_INSIDE and reaches beyond this end of its chunk. A piece
  * of a window is staged in that case, and *ret_epoch is 0. */
 static int co_fn
@@ -345,7 +363,7 @@ update_store_or_stage(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m,
 	if (rc != 0)
 		return rc;
 	m->stage = stage;
-	return obj_update_entered(svc, in, m, cont, ret_epoch);
+	return piece_stage(svc, in, m, cont, ret_epoch);
 }
 
 static int co_fn

@@ -73,6 +73,7 @@ enum { OBJ_DIRECT_SLOTS = 256 };
 struct obj_direct_slot {
 	uint64_t relay_until_ns;  /* as a leader */
 	uint64_t refuse_until_ns; /* as a member */
+	uint64_t stalled_ns;      /* see obj_stall_note() */
 };
 /* What is registered for an opcode, so that its requests are timed (obj_count.c). */
 enum { OBJ_HANDLER_MAX = 32 };

@@ -362,8 +362,7 @@ own_pull(struct update *u)
 	if (rc == 0 && !u->copies)
 		rc = update_fill(u->c.in, &m, u->up, own->bytes);
 	if (rc == 0 && u->copies)
-		rc = rpc_bulk_pull(u->c.in, &u->slice[u->leader], 0, own->iov, own->iov_nr,
-				   u->c.in->deadline_ns);
+		rc = obj_pull(u->c.in, &u->slice[u->leader], 0, own->iov, own->iov_nr);
 	if (rc == 0 && u->copies)
 		rc = obj_ec_part_fill(own, u->up);
 	return rc != 0 ? rc : vos_update_check(u->up);
@@ -442,7 +441,7 @@ update_take(struct update *u, uint64_t bytes, const struct vos_cont *vos)
 
 	choose_way(u, bytes);
 	if (bytes > 0 && (m->rw_flags & OBJ_RW_BULK) && !u->direct)
-		rc = rpc_bulk_pull(u->c.in, &desc, 0, &all, 1, u->c.in->deadline_ns);
+		rc = obj_pull(u->c.in, &desc, 0, &all, 1);
 	vos_cont_conf_get(vos, &conf);
 	/* Copies that each member compares with the client's checksums are equal anyway. */
 	if (csum_len(conf.csum_type) != 0 && m->sums.bytes != NULL)

@@ -20,10 +20,16 @@ windows_open(uint64_t seed, uint64_t features_held_back, uint64_t nvme_bytes)
 		       nvme_bytes);
 }
 
+static struct obj_svc *
+objs_of(uint32_t target)
+{
+	return &site.sc.nodes[target / 2].engine->targets[target % 2].objs;
+}
+
 static struct obj_staging *
 staging_of(uint32_t target)
 {
-	return &site.sc.nodes[target / 2].engine->targets[target % 2].objs.staging;
+	return &objs_of(target)->staging;
 }
 
 static uint64_t
@@ -619,6 +625,29 @@ suspended_in_full_pool(uint64_t seed)
 	site_close();
 }
 
+/* The writer is suspended while the data of its pieces is on its way. */
+static void
+suspended_holds_no_buffers(uint64_t seed)
+{
+	struct sc *sc = &site.sc;
+	bool was_done = false;
+
+	large_open(seed, every_kind[seed % 4]);
+	for (uint64_t nr = 1 + seed % STRIDE; !was_done; nr += STRIDE) {
+		was_done = call_until((daos_range_t){0, LARGE}, nr);
+		links_cut(true);
+		sim_run_for(sc->sim, 5 * SC_SEC);
+		for (uint32_t target = 0; target < 2 * ENGINE_NR; target++)
+			SC_CHECK(objs_of(target)->bufs.free == objs_of(target)->bufs.total);
+		links_cut(false);
+		SC_CHECK(sc_join(sc, 600 * SC_SEC) && site.rc == 0);
+		SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
+		SC_RC(call((daos_range_t){0}));
+	}
+	array_close();
+	site_close();
+}
+
 /* Staged data outlasts any pause, but not its handle. */
 static void
 handle_ends(uint64_t seed)
@@ -679,6 +708,34 @@ without_data_tier(uint64_t seed)
 	array_open(seed % 2 == 0 ? OC_S1 : OC_RP_2G1, LARGE_CHUNK, DC_OO_IN_ORDER);
 	SC_RC(call((daos_range_t){0, site.len}));
 	SC_CHECK(prefix_check(DAOS_TX_NONE) == site.len && staged_nr() == 0);
+	array_close();
+	site_close();
+}
+
+/* The leader holds the data of one chunk in more segments than a bulk can have. */
+static void
+many_ranges(uint64_t seed)
+{
+	static daos_range_t ranges[LARGE / 2048];
+	daos_array_iod_t iod = {.arr_rgs = ranges};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	windows_open(seed, 0, 64 * MIB);
+	site.len = LARGE;
+	array_open(seed % 2 == 0 ? OC_RP_2G1 : OC_RP_3G1, LARGE / 2, DC_OO_IN_ORDER);
+	for (uint64_t at = 0; at < LARGE; at += ranges[iod.arr_nr++].rg_len) {
+		const uint64_t len = iod.arr_nr % 2 == 0 ? 4100 : 50; /* one for each tier */
+
+		ranges[iod.arr_nr] = (daos_range_t){.rg_idx = at, .rg_len = MIN(len, LARGE - at)};
+	}
+	d_iov_set(&iov, site.data, LARGE);
+	/* The members get the data from their leader. */
+	for (uint32_t target = 0; target < 2 * ENGINE_NR; target++)
+		for (uint32_t i = 0; i < OBJ_DIRECT_SLOTS; i++)
+			objs_of(target)->direct[i].relay_until_ns = UINT64_MAX;
+	SC_RC(daos_array_write(site.other, DAOS_TX_NONE, &iod, &sgl, NULL));
+	SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
 	array_close();
 	site_close();
 }
@@ -869,9 +926,11 @@ main(int argc, char **argv)
 	    {"late_copies", late_copies},
 	    {"drained_meanwhile", drained_meanwhile},
 	    {"suspended_in_full_pool", suspended_in_full_pool},
+	    {"suspended_holds_no_buffers", suspended_holds_no_buffers},
 	    {"handle_ends", handle_ends},
 	    {"crowd", crowd},
 	    {"without_data_tier", without_data_tier},
+	    {"many_ranges", many_ranges},
 	    {"unaligned", unaligned},
 	    {"needs_no_poll", needs_no_poll},
 	    {"transfers_overlap", transfers_overlap},
