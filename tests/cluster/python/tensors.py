@@ -1,6 +1,7 @@
 """Restores, saves and models, in the container tank/files. $MOUNT is an uncached mount of it. The tensors are on a GPU if there is one."""
 import ctypes
 import errno
+import io
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import types
 import unittest
 import unittest.mock
 import warnings
@@ -17,7 +19,7 @@ import torch
 import torch.distributed.checkpoint as dcp
 from torch.distributed.tensor import DTensor, Replicate, Shard, init_device_mesh
 
-from pydaos.torch import Checkpoint, load_safetensors
+from pydaos.torch import Checkpoint, _store, load_safetensors
 from pydaos.torch.distributed import DaosReader, DaosWriter
 
 try:
@@ -187,6 +189,56 @@ class Restores(Case):
         self.save({f"w{nr}": buffer + nr for nr in range(3)})
         self.same(self.load({f"w{nr}": torch.ones_like(buffer) for nr in range(3)}, planner=Doubling()),
                   {f"w{nr}": torch.full_like(buffer, 2 * nr) for nr in range(3)})
+
+    def test_save_planner_with_one_buffer(self):
+        class Doubling(dcp.DefaultSavePlanner):
+            def transform_object(self, item, tensor):
+                return torch.mul(tensor, 2, out=buffer)
+
+        for buffer in torch.zeros(9, device=DEVICE), torch.zeros(MIB, device=DEVICE), torch.zeros(2 * MIB)[::2]:
+            self.save({f"w{nr}": torch.full_like(buffer, nr) for nr in range(4)}, planner=Doubling())
+            self.same(self.load({f"w{nr}": torch.ones_like(buffer) for nr in range(4)}),
+                      {f"w{nr}": torch.full_like(buffer, 2 * nr) for nr in range(4)})
+
+    def test_changed_tensor_leaves_the_old_checkpoint(self):
+        def change_and_finish(file, finish=_store._RankFile.finish):
+            state["w"].numpy()[-1] += 1
+            finish(file)
+
+        for nr in MIB // 8, MIB:
+            state = {"w": torch.ones(nr)}
+            self.save(state)
+            with unittest.mock.patch.object(_store._RankFile, "finish", change_and_finish):
+                self.assertRaisesRegex(dcp.CheckpointException, "w has changed", self.save, state)
+            self.same(self.load(state), {"w": torch.ones(nr)})
+            self.assertEqual(len(os.listdir(self.mounted)), 2)
+
+    def test_subclasses_of_tensors(self):
+        from torch.testing._internal.two_tensor import TwoTensor
+        for nr in 9, MIB:
+            saved, target = (TwoTensor(*(noise(self.rng, (nr,), torch.int32) for _ in "ab")) for _ in range(2))
+            self.save({"w": saved})
+            with torch.serialization.safe_globals([TwoTensor]):
+                self.load({"w": target})
+            self.same({"a": target.a, "b": target.b}, {"a": saved.a, "b": saved.b})
+
+    def test_sound_files_are_not_called_damaged(self):
+        class Raw(dcp.DefaultSavePlanner):
+            def transform_object(self, item, data):
+                return io.BytesIO(data)
+
+        reading, got = dcp.DefaultLoadPlanner(), []
+        reading.load_bytes = lambda item, stream: got.append(stream.read())
+        self.save({"w": b"PK\3\4"}, planner=Raw())
+        self.load({"w": b""}, planner=reading)
+        self.assertEqual(got, [b"PK\3\4"])
+        sys.modules["gone"] = gone = types.ModuleType("gone")
+        gone.Options = type("Options", (), {"__module__": "gone"})
+        self.save({"w": gone.Options()})
+        del sys.modules["gone"]
+        with self.assertRaises(dcp.CheckpointException) as caught:
+            self.load({"w": 0})
+        self.assertIsInstance(caught.exception.failures[0][0], ModuleNotFoundError)
 
     def test_autograd_sees_the_change(self):
         weight = torch.ones(MIB, device=DEVICE, requires_grad=True)

@@ -13,10 +13,12 @@ import sys
 import threading
 import time
 import unittest
+import unittest.mock
 
 import torch
 from torch.utils.data import DataLoader
 
+from pydaos import _native
 from pydaos.torch import Checkpoint, Dataset, IterableDataset, load_safetensors
 
 MIB = 1 << 20
@@ -104,6 +106,14 @@ class Datasets(Case):
             ranks = [IterableDataset("tank", "files", self.top, bytes, rank=rank, world_size=2, drop_last=drop_last) for rank in (0, 1)]
             self.assertEqual([b"".join(DataLoader(data, None, num_workers=2)) for data in ranks], shares)
         self.assertRaisesRegex(ValueError, "rank", IterableDataset, "tank", "files", rank=2, world_size=2)
+
+    def test_attributes_of_a_subclass(self):
+        for nr in range(9):
+            self.put(str(nr), b"%d" % nr)
+        for kind in Dataset, IterableDataset:
+            data = kind("tank", "files", self.top, int)
+            data._transform, data._epoch, data._seed, data._share, data._with_path = str, 0, 1, 0.5, True
+            self.assertEqual(list(data), list(range(9)))
 
     def test_labels_and_shuffling(self):
         for nr in range(41):
@@ -214,10 +224,20 @@ class Checkpoints(Case):
             loaded = torch.load(stream)
             self.assertLess(status_mib("VmHWM") - before, 1.3 * len(data) / MIB)
             self.assertTrue(all(map(torch.equal, loaded, tensors)))
-            if (self.mounted / "f").exists() and (self.mounted / "f").stat().st_size == len(data):
-                self.assertRaisesRegex(OSError, "written into the file", stream.getvalue)
-            else:
-                self.assertTrue(stream.getvalue() == data)
+            self.assertTrue(stream.getvalue() == data)
+
+    def test_reader_without_room_for_its_temporary_file(self):
+        data = random.Random(1).randbytes(17 * MIB)
+        self.put("f", data)
+        limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_FSIZE, limits)
+        for limit in 0, 5 * MIB, limits[0]:
+            stream, buffer, fds = self.files.reader("f"), bytearray(len(data)), os.listdir("/proc/self/fd")
+            resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limits[1]))
+            stream.readinto(buffer)
+            resource.setrlimit(resource.RLIMIT_FSIZE, limits)
+            self.assertTrue(buffer == data == stream.getvalue())
+            self.assertEqual(os.listdir("/proc/self/fd"), fds)
 
     def test_reader_is_a_bytes_io(self):
         rng = random.Random(1)
@@ -266,6 +286,17 @@ class Checkpoints(Case):
         header = b'{"w": {"dtype": "I16", "shape": [1, 2], "data_offsets": [0, 4]}}'
         self.put("model.safetensors", len(header).to_bytes(8, "little") + header + b"\1\0\2\0")
         self.assertEqual(load_safetensors("tank", "files", self.top)["w"].tolist(), [[1, 2]])
+
+    def test_interrupt_while_the_hidden_file_is_created(self):
+        def interrupted(*arguments, create=_native.create):
+            create(*arguments)
+            signal.raise_signal(signal.SIGUSR1)
+
+        self.put("f", b"old")
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, signal.default_int_handler))
+        with unittest.mock.patch.object(_native, "create", interrupted):
+            self.assertRaises(KeyboardInterrupt, self.put, "f", bytes(9 * MIB))
+        self.assertEqual(os.listdir(self.mounted), ["f"])
 
     def test_killed_writer(self):
         self.put("f", b"old")

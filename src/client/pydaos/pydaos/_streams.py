@@ -231,8 +231,13 @@ class WriteBuffer(io.BufferedIOBase):
             mode = self._new_mode if old is None else options.mode & 0o700
             self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
             with self._mount.naming(self._path):
-                self._hidden = _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
-                                              options.class_id, options.file_chunk_bytes)
+                try:
+                    self._hidden = _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
+                                                  options.class_id, options.file_chunk_bytes)
+                except (KeyboardInterrupt, SystemExit):  # a signal's handler runs after the call, but before the assignment
+                    with suppress(OSError):
+                        _native.remove(directory, self._partial_name, False)
+                    raise
                 self._take_permissions(old)
         return self._hidden
 

@@ -25,6 +25,11 @@ _STORAGE_TYPES = {
 }
 
 
+def recorded_crc(following: memoryview) -> int | None:
+    """The checksum of a record, from the bytes that follow its data."""
+    return int.from_bytes(following[4:8], "little") if following[:4].tobytes() == _DESCRIPTOR_SIGNATURE else None
+
+
 class Layout(NamedTuple):
     """What the archives of equal length and equal `head` have in common. The tensor is dense, and its bytes follow the head."""
 
@@ -38,11 +43,9 @@ class Layout(NamedTuple):
 
     def crc(self, head: memoryview, tail: memoryview) -> int | None:
         """The storage's checksum, if these are the ends of such an archive. It is 0 if PyTorch was told to compute none."""
-        descriptor = tail[-self.tail_bytes:][:8].tobytes()
-        if (head[:len(self.head)].tobytes() != self.head or descriptor[:4] != _DESCRIPTOR_SIGNATURE
-                or tail[-_LAST_RECORD_BYTES:].tobytes() != self.last_record):
+        if head[:len(self.head)].tobytes() != self.head or tail[-_LAST_RECORD_BYTES:].tobytes() != self.last_record:
             return None
-        return int.from_bytes(descriptor[4:], "little")
+        return recorded_crc(tail[-self.tail_bytes:])
 
 
 class _Storage(NamedTuple):
@@ -156,11 +159,16 @@ def find_layout(head: memoryview, tail: memoryview, length: int) -> Layout | Non
         return None
 
 
-def check_records(data: bytes) -> None:
-    """Raise an error if `data` is a zip file whose records do not match their checksums. PyTorch does not compare them."""
-    if not data.startswith(_LOCAL_SIGNATURE):
-        return
-    for record in zipfile.ZipFile(io.BytesIO(data)).infolist():
-        stored = memoryview(data)[_data_offset(data, record):][:record.file_size]
-        if record.compress_type == zipfile.ZIP_STORED and record.CRC not in (0, _native.crc(stored)):
+def check_records(data: bytes) -> bool:
+    """Raise an error if `data` is a zip file whose records do not match their checksums. PyTorch does not compare them.
+
+    Tells whether checksums vouch for all of the data.
+    """
+    if not (data.startswith(_LOCAL_SIGNATURE) and zipfile.is_zipfile(io.BytesIO(data))):
+        return False
+    records = [record for record in zipfile.ZipFile(io.BytesIO(data)).infolist() if record.file_size > 0]
+    checked = [record for record in records if record.compress_type == zipfile.ZIP_STORED and record.CRC != 0]
+    for record in checked:
+        if record.CRC != _native.crc(memoryview(data)[_data_offset(data, record):][:record.file_size]):
             raise zipfile.BadZipFile(f"{record.filename} does not match its checksum")
+    return len(checked) == len(records)

@@ -49,16 +49,12 @@ class Checkpoint:
     def reader(self, file: str | os.PathLike[str], stream: BinaryIO | None = None) -> BinaryIO:
         """Read the whole file into `stream`, or into a new `io.BytesIO`, and return that stream rewound.
 
-        For a file of 16 MiB or more, the new stream frees what `readinto()` has delivered, so `torch.load()` does not double the memory.
-        It keeps the file open, and fetches those bytes again if they are needed again. That works after the file was replaced or
-        removed, but raises ESTALE if somebody has written into it.
+        No later change of the file affects the stream. For a file of 16 MiB or more, the new stream moves what `readinto()` has
+        delivered to an unnamed file in TMPDIR, if there is room. So `torch.load()` does not double the memory, if TMPDIR is on a disk.
         """
-        source = Reader(self._mount, self._path(file), self._options)
-        if stream is None and source.size >= SMALLEST_BYTES:
-            return WholeFile(source)
-        with source:
+        with Reader(self._mount, self._path(file), self._options) as source:
             if stream is None:
-                return source.load()
+                return WholeFile(source) if source.size >= SMALLEST_BYTES else source.load()
             while piece := source.load(32 * MIB).getvalue():
                 stream.write(piece)
         stream.seek(0)

@@ -72,14 +72,14 @@ def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, i
 
 
 class _Files:
-    """What both kinds of dataset share."""
+    """What both kinds of dataset share. Users' subclasses often have a `_transform` or an `_epoch`, so such names are mangled."""
 
     def __init__(self, pool: str | None, cont: str | None, path: str | os.PathLike[str] | None, transform_fn: Callable[..., Any],
                  readdir_batch_size: int, dir_cache_size: int, readdir_workers: int, with_path: bool) -> None:
         _require_positive(readdir_batch_size=readdir_batch_size, readdir_workers=readdir_workers)
         if not callable(transform_fn):
             raise TypeError(f"transform_fn must be a function, not {transform_fn!r}")
-        self._transform_fn, self._with_path = transform_fn, with_path
+        self._transform_fn, self.__with_path = transform_fn, with_path
         self._dir_cache_size = dir_cache_size
         self._dirs: dict[str, _native.File] = {}
         self._mount = Mount(pool, cont, writable=False)
@@ -106,11 +106,11 @@ class _Files:
         for path, size in samples:
             parent, _, name = path.rpartition("/")
             requests.append((self._dirs.get(parent) or self._open_parent(parent, path), size, name))
-        return [self._transform(result if isinstance(result, bytearray) else self._recover(result, path), path)
+        return [self.__transform(result if isinstance(result, bytearray) else self._recover(result, path), path)
                 for (path, _), result in zip(samples, _native.read_files(tuple(requests)))]
 
-    def _transform(self, data: bytearray, path: str) -> Any:
-        return self._transform_fn(data, path) if self._with_path else self._transform_fn(data)
+    def __transform(self, data: bytearray, path: str) -> Any:
+        return self._transform_fn(data, path) if self.__with_path else self._transform_fn(data)
 
     def worker_init(self, worker_id: int | None) -> None:
         """May be given to `DataLoader` as `worker_init_fn`, as DAOS's pydaos requires. Workers need no preparation here."""
@@ -185,32 +185,32 @@ class IterableDataset(_Files, torch.utils.data.IterableDataset):
         if not isinstance(rank, int) or not 0 <= rank < world_size:
             raise ValueError(f"rank must be an integer from 0 to world_size - 1, which is {world_size - 1}, not {rank!r}")
         self._batch_size, self._rank, self._world_size, self._drop_last = batch_size, rank, world_size, drop_last
-        self._seed = operator.index(seed)
+        self.__seed = operator.index(seed)
         # In shared memory, so that persistent workers see a new epoch too.
-        self._epoch = torch.zeros((), dtype=torch.int64, device="cpu").share_memory_() if shuffle else None
+        self.__epoch = torch.zeros((), dtype=torch.int64, device="cpu").share_memory_() if shuffle else None
         super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers, with_path)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         self.__dict__.update(state)
-        if self._epoch is not None:
-            self._epoch.share_memory_()
+        if self.__epoch is not None:
+            self.__epoch.share_memory_()
 
     def set_epoch(self, epoch: int) -> None:
         """Choose the order of the next pass. Call it on all ranks before each pass, and never during one. The first epoch is 0."""
         epoch = operator.index(epoch)
-        if self._epoch is not None:
-            self._epoch.fill_(epoch)
+        if self.__epoch is not None:
+            self.__epoch.fill_(epoch)
 
-    def _share(self) -> list[tuple[str, int]]:
+    def __share(self) -> list[tuple[str, int]]:
         worker, nr = torch.utils.data.get_worker_info(), len(self.objects)
         of_rank = slice(self._rank, nr - (nr % self._world_size if self._drop_last else 0), self._world_size)
         of_worker = slice(None) if worker is None else slice(worker.id, None, worker.num_workers)
-        if self._epoch is None:
+        if self.__epoch is None:
             return self.objects[of_rank][of_worker]
-        generator = torch.Generator().manual_seed(random.Random(f"{self._seed} {int(self._epoch)}").getrandbits(63))
+        generator = torch.Generator().manual_seed(random.Random(f"{self.__seed} {int(self.__epoch)}").getrandbits(63))
         return [self.objects[idx] for idx in torch.randperm(nr, generator=generator, device="cpu")[of_rank][of_worker].tolist()]
 
     def __iter__(self) -> Iterator[Any]:
-        share = self._share()
+        share = self.__share()
         for begin in range(0, len(share), self._batch_size):
             yield from self._load(share[begin:begin + self._batch_size])

@@ -4,6 +4,7 @@ from __future__ import annotations
 import errno
 import io
 import mmap
+import pickle
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, NamedTuple
@@ -36,13 +37,15 @@ class _Stored(NamedTuple):
 
 
 @contextmanager
-def blaming(source: Source, name: str) -> Iterator[None]:
-    """For a block that decodes bytes of the file."""
+def blaming(source: Source, name: str, intact: bool = False) -> Iterator[None]:
+    """For a block that decodes bytes of the file. If they are `intact`, a class that is missing or forbidden is not the file's fault."""
     try:
         yield
     except MemoryError:
         raise
     except Exception as error:
+        if intact and isinstance(error, (ImportError, AttributeError, pickle.UnpicklingError)):
+            raise
         reason = str(error).strip().partition("\n")[0]
         raise OSError(errno.EBADMSG, f"The file may be damaged: {name} cannot be decoded ({type(error).__name__}: {reason})",
                       source.url) from error
@@ -158,7 +161,8 @@ class _Restore:
         with blaming(source, first.storage_index.fqn):
             if descriptors := getattr(place, "transform_descriptors", None):
                 data = filesystem._StorageReaderTransforms().transform_load_stream(first, descriptors, io.BytesIO(data)).read(-1)
-            check_records(data)
+            intact = check_records(data)
+        with blaming(source, first.storage_index.fqn, intact):
             if first.type == planner.LoadItemType.BYTE_IO:
                 for item in one.items:
                     self._planner.load_bytes(item, io.BytesIO(data))

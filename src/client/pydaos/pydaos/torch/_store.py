@@ -4,19 +4,20 @@ from __future__ import annotations
 import io
 from collections import deque
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, Callable, NamedTuple
 
 import torch
-from torch.distributed.checkpoint import filesystem, planner, storage
+from torch.distributed.checkpoint import default_planner, filesystem, planner, storage
 
 from .. import _native
 from .._mount import Mount, absolute
 from .._streams import GATHER_BYTES, MIB, STORE_BYTES, WriteBuffer
+from ._archive import recorded_crc
 from ._fill import pinned, size_of
 from ._threads import Pipeline
 
-_AHEAD_BYTES = 512 * MIB  # of the items that wait for their turn; only those from a device and views take more memory
-_ITEM_BYTES_MIN = 64 * 1024  # a smaller item counts as this much
+_AHEAD_BYTES = 512 * MIB  # of the items that wait for their turn; only those that are copied take more memory
+_ITEM_BYTES_MIN = 64 * 1024  # a smaller item is copied, and counts as this much
 _THREAD_BYTES = MIB  # a smaller item is mostly work for the interpreter, so a thread would gain nothing
 _PINNED_BYTES_MAX = 256 * MIB
 _BATCH_BYTES = 64 * MIB
@@ -27,14 +28,15 @@ _IN_FLIGHT = 8
 class _Piece(NamedTuple):
     data: memoryview
     owner: Any = None  # keeps that memory
+    crc: int = 0  # if the memory is the caller's: the checksum that the archive has for it
 
 
 class _Archive:
-    """The stream for `torch.save()` of one tensor. It copies everything but the tensor's bytes."""
+    """The stream for `torch.save()` of one tensor. It copies everything but the bytes of a plain tensor."""
 
     def __init__(self, tensor: torch.Tensor) -> None:
         self._tensor, self._storage = tensor, tensor.untyped_storage()
-        self._size = self._storage.nbytes()
+        self._size = self._storage.nbytes() if type(tensor) is torch.Tensor else 0  # a subclass may have no memory of its own
         self._pieces: list[_Piece] = []
         self._copies: list[bytes] = []
 
@@ -59,19 +61,54 @@ class _Archive:
 
 
 def _on_host(tensor: torch.Tensor) -> torch.Tensor:
-    if tensor.device.type == "cpu" or type(tensor) is not torch.Tensor or size_of(tensor) > _PINNED_BYTES_MAX:
+    if type(tensor) is not torch.Tensor or size_of(tensor) > _PINNED_BYTES_MAX:
         return tensor.cpu()
     like = torch.empty_like(tensor, device="meta")  # keeps the order of the dimensions, as cpu() does
     return pinned((like.numel(),), like.dtype, tensor.device).as_strided(like.shape, like.stride()).copy_(tensor)
 
 
-def _serialize(tensor: torch.Tensor) -> list[_Piece]:
-    """`torch.save()` of a view would store the whole tensor behind it."""
-    return _Archive(tensor if tensor.untyped_storage().nbytes() == size_of(tensor) else tensor.clone()).pieces()
+def _serialize(tensor: torch.Tensor, is_copy: bool) -> list[_Piece]:
+    if tensor.untyped_storage().nbytes() != size_of(tensor):  # torch.save() of a view would store the whole tensor behind it
+        tensor, is_copy = tensor.clone(), True
+    pieces = _Archive(tensor).pieces()
+    for at, piece in enumerate(pieces):
+        if piece.owner is not None and not is_copy:
+            pieces[at] = piece._replace(crc=recorded_crc(pieces[at + 1].data) or 0)
+    return pieces
 
 
-def _copied(stream: io.BytesIO) -> list[_Piece]:
-    return [_Piece(memoryview(_native.copied(stream.getbuffer())))]
+def _returns_the_state(save_planner: Any) -> bool:
+    """A planner that transforms the tensors may hand out one buffer for all of them."""
+    return all(getattr(getattr(save_planner, name, None), "__func__", None) is getattr(default_planner.DefaultSavePlanner, name)
+               for name in ("resolve_data", "lookup_object", "transform_object"))
+
+
+def _tensor_job(tensor: torch.Tensor, stays: bool) -> Callable[[], list[_Piece]]:
+    """`stays` tells whether the tensor keeps its contents until the save ends."""
+    if tensor.device.type != "cpu":
+        return partial(_serialize, _on_host(tensor), True)
+    if type(tensor) is not torch.Tensor:  # a subclass need not have clone(), and its archive copies everything
+        pieces = _serialize(tensor, True)
+        return lambda: pieces
+    if stays and size_of(tensor) >= _ITEM_BYTES_MIN:
+        return partial(_serialize, tensor, False)
+    return partial(_serialize, tensor.clone(), True)
+
+
+def _require_unchanged(lent: list[tuple[str, _Piece]]) -> None:
+    """A tensor that has changed since its checksum was computed would make a checkpoint that cannot be loaded."""
+    def compare(name: str, piece: _Piece, crc: int) -> None:
+        if crc != piece.crc:
+            raise RuntimeError(f"The checkpoint was not saved, because {name} has changed meanwhile; save a copy of it, "
+                               "or change it only after the save")
+
+    with Pipeline(_AHEAD_BYTES) as pipeline:
+        for name, piece in lent:
+            pipeline.add(partial(_native.crc, piece.data), partial(compare, name, piece), 0, here=len(piece.data) < _THREAD_BYTES)
+
+
+def _bytes_job(stream: io.BytesIO) -> Callable[[], list[_Piece]]:
+    return lambda: [_Piece(memoryview(_native.copied(stream.getbuffer())))]
 
 
 class _RankFile(WriteBuffer):
@@ -97,7 +134,7 @@ class _RankFile(WriteBuffer):
         taken = []
         self._pieces_bytes -= nr
         while nr > 0:
-            data, owner = self._pieces.popleft()
+            data, owner, _ = self._pieces.popleft()
             if len(data) > nr:
                 self._pieces.appendleft(_Piece(data[nr:], owner))
             taken.append(_Piece(data[:nr], owner))
@@ -122,21 +159,29 @@ class _RankFile(WriteBuffer):
 def store(mount: Mount, directory: str, name: str, items: list[Any], save_planner: Any) -> list[Any]:
     """Write the items to a new file. Threads compute the checksums of the next tensors while the caller's thread sends the earlier ones."""
     results: list[Any] = []
+    lent: list[tuple[str, _Piece]] = []
+    stays = _returns_the_state(save_planner)
 
     def append(item: Any, pieces: list[_Piece]) -> None:
         offset = file.tell()
+        lent.extend((item.index.fqn, piece) for piece in pieces if piece.crc)
         file.append(pieces)
         place = filesystem._StorageInfo(name, offset, file.tell() - offset)
         results.append(storage.WriteResult(index=item.index, size_in_bytes=place.length, storage_data=place))
 
     with _RankFile(mount, absolute(directory, name)) as file:
-        with Pipeline(_AHEAD_BYTES) as pipeline:
-            for item in items:
-                data = save_planner.resolve_data(item)
-                is_bytes = item.type == planner.WriteItemType.BYTE_IO
-                size = max(data.getbuffer().nbytes if is_bytes else size_of(data), _ITEM_BYTES_MIN)
-                pipeline.make_room(size)
-                job = partial(_copied, data) if is_bytes else partial(_serialize, _on_host(data.detach()))
-                pipeline.add(job, partial(append, item), size, here=is_bytes or size < _THREAD_BYTES)
-        file.finish()
+        try:
+            with Pipeline(_AHEAD_BYTES) as pipeline:
+                for item in items:
+                    data = save_planner.resolve_data(item)
+                    is_bytes = item.type == planner.WriteItemType.BYTE_IO
+                    size = max(data.getbuffer().nbytes if is_bytes else size_of(data), _ITEM_BYTES_MIN)
+                    pipeline.make_room(size)
+                    job = _bytes_job(data) if is_bytes else _tensor_job(data.detach(), stays)
+                    pipeline.add(job, partial(append, item), size, here=is_bytes or size < _THREAD_BYTES)
+            file.finish()
+        except OSError:  # the servers refuse data that changes on its way
+            _require_unchanged(lent)
+            raise
+        _require_unchanged(lent)
     return results
