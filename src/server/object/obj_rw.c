@@ -335,10 +335,12 @@ piece_stage(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 
 	frame->is_piece = true;
 	rc = obj_update_entered(svc, in, m, cont, ret_epoch);
-	if (!frame->has_stalled)
-		return rc;
-	obj_stall_note(svc, in);
-	return WINDOW_LOST;
+	if (frame->has_stalled) {
+		obj_stall_note(svc, in);
+		return WINDOW_LOST;
+	}
+	/* If this drive has failed, another member will soon lead. */
+	return rc == -DER_IO && dtx_redundant(m->head.oid) ? -DER_AGAIN : rc;
 }
 
 /* Store an update, unless it has OBJ_COND_INSIDE and reaches beyond this end of its chunk. A piece

@@ -6,6 +6,7 @@
  * A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
  */
 #include "array_site.h"
+#include "drives.h"
 
 enum fault { KILL_CLIENT = 1, KILL_SERVER = 2 };
 
@@ -555,6 +556,20 @@ drained_meanwhile(uint64_t seed)
 
 /* --- room --- */
 
+/* The first request to the drive is a piece, which its target leads or only stores. */
+static void
+drive_is_dead(uint64_t seed)
+{
+	const uint32_t target = seed / 2 % (2 * ENGINE_NR);
+
+	large_open(seed, seed % 2 == 0 ? OC_EC_2P1GX : OC_RP_2GX);
+	drive_set(&site.sc, (struct drive){.node = target / 2, .target = target % 2}, DRIVE_DEAD);
+	SC_RC(call((daos_range_t){0, LARGE}));
+	SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
+	array_close();
+	site_close();
+}
+
 static bool
 is_staging(void *arg)
 {
@@ -925,6 +940,7 @@ main(int argc, char **argv)
 	    {"job_continues", job_continues},
 	    {"late_copies", late_copies},
 	    {"drained_meanwhile", drained_meanwhile},
+	    {"drive_is_dead", drive_is_dead},
 	    {"suspended_in_full_pool", suspended_in_full_pool},
 	    {"suspended_holds_no_buffers", suspended_holds_no_buffers},
 	    {"handle_ends", handle_ends},
