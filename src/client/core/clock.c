@@ -37,7 +37,8 @@ tell_if_wrong(struct client_time *t, uint64_t own_ns, uint64_t servers_ns, uint6
 	    (told_ns != 0 && mono_ns - told_ns < TELL_EVERY_S * SECOND_NS))
 		return;
 	atomic_store(&t->told_ns, mono_ns);
-	log_err("the clock of this node is %" PRIu64 " s %s the servers' clocks; files get the servers' "
+	log_err("the clock of this node is %" PRIu64
+		" s %s the servers' clocks; files get the servers' "
 		"time. Synchronize the clock with NTP",
 		(apart(own_ns, servers_ns) + SECOND_NS / 2) / SECOND_NS,
 		own_ns > servers_ns ? "ahead of" : "behind");
