@@ -25,6 +25,8 @@ constexpr uint32_t WINDOW_PARTICIPANTS = 256;
 constexpr uint64_t WINDOW_BYTES = 64 << 20;
 /* If a window loses its staged data so often, its pieces go one by one. */
 constexpr uint32_t WINDOW_LOSSES_MAX = 3;
+/* Windows shrink by this factor if the network is too slow for them. */
+constexpr uint32_t SLOW_DIVISOR = 4;
 
 struct step {
 	struct step *before; /* NULL: it begins a run */
@@ -348,6 +350,9 @@ rounds_run(struct round *round)
 
 	while ((rc = round_run(round)) != 0) {
 		const struct step *failed = round->failed;
+		const uint32_t piece_nr = failed->end - failed->first;
+		/* A piece itself is lost only if its data has not arrived in time. */
+		const bool is_too_slow = failed->piece_rc == WINDOW_LOST;
 
 		if (!failed->is_window || !is_refusal(rc) || rc == WINDOW_CUT)
 			return rc;
@@ -355,10 +360,11 @@ rounds_run(struct round *round)
 		lost_first = failed->first;
 		CODE_PROBE("window-staged-again", rc == WINDOW_LOST);
 		/* In a pool without a data tier, one log record has a target's part of a window. */
-		if (rc == -DER_REC2BIG && failed->end - failed->first > 1)
-			atomic_store(&round->io->array->window_max,
-				     (failed->end - failed->first) / 2);
-		else if (rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT)
+		if (rc == -DER_REC2BIG && piece_nr > 1)
+			atomic_store(&round->io->array->window_max, piece_nr / 2);
+		else if (is_too_slow && piece_nr >= SLOW_DIVISOR)
+			atomic_store(&round->io->array->window_max, piece_nr / SLOW_DIVISOR);
+		else if (is_too_slow || rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT)
 			round->single_end = round->io->req_nr;
 		else if (rc != WINDOW_LOST || loss_nr == WINDOW_LOSSES_MAX)
 			round->single_end = failed->end;

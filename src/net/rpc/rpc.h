@@ -261,6 +261,11 @@ int co_fn rpc_bulk_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uin
 			const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns);
 int co_fn rpc_bulk_push(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
 			const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns);
+/* Pull until the request's deadline, but fail with -DER_TIMEDOUT as soon as none of the caller's
+ * transfers has advanced for silence_ns. So a slow caller has time, and a suspended one has not. */
+int co_fn rpc_bulk_pull_unless_silent(struct rpc_in *in, const struct rpc_bulk_desc *desc,
+				      uint64_t remote_off, const struct iovec *local,
+				      uint32_t local_nr, uint64_t silence_ns);
 /* Pull from the start of a bulk that the caller has handed on: it belongs to the endpoint at uri.
  */
 int co_fn rpc_bulk_pull_from(struct rpc_in *in, const char *uri, const struct rpc_bulk_desc *desc,

@@ -22,6 +22,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -515,6 +516,8 @@ struct xfer {
 	struct iov_iter local;
 	uint64_t left;       /* bytes not yet given to the fabric */
 	uint64_t busy_bytes; /* with the fabric */
+	uint64_t begin_ns;
+	uint64_t silence_ns; /* see rpc_bulk_pull_unless_silent(); 0: no such limit */
 	bool put;
 	int rc;           /* the first error: nothing new is started */
 	uint32_t busy;    /* bit i: the fabric has ops[i] */
@@ -534,6 +537,8 @@ op_done(struct fab_rma *op, int rc)
 	x->free[x->free_nr++] = (uint8_t)(op - x->ops);
 	x->busy_bytes -= iov_total(op->iov, (int)op->iov_nr);
 	x->is->rma_nr--;
+	if (rc == 0)
+		x->peer->moved_ns = xs_now_ns(x->ep->xs);
 	if (rc != 0 && x->rc == 0)
 		x->rc = rc;
 	co_waitq_wake_all(&x->wq);
@@ -642,6 +647,14 @@ xfer_abort(struct xfer *x)
 	}
 }
 
+static uint64_t
+xfer_limit_ns(const struct xfer *x, uint64_t deadline_ns)
+{
+	if (x->silence_ns == 0)
+		return deadline_ns;
+	return MIN(deadline_ns, MAX(x->begin_ns, x->peer->moved_ns) + x->silence_ns);
+}
+
 static void co_fn
 xfer_run(struct xfer *x, uint64_t deadline_ns)
 {
@@ -649,12 +662,14 @@ xfer_run(struct xfer *x, uint64_t deadline_ns)
 	uint64_t gap_ns = RPC_RETRY_MIN_NS;
 
 	for (;;) {
-		if (x->rc == 0 && xs_now_ns(x->ep->xs) >= deadline_ns)
+		const uint64_t limit_ns = xfer_limit_ns(x, deadline_ns);
+
+		if (x->rc == 0 && xs_now_ns(x->ep->xs) >= limit_ns)
 			x->rc = -DER_TIMEDOUT;
 		if (xfer_start(x) == -DER_AGAIN) {
 			if (since_ns == 0)
 				since_ns = xs_now_ns(x->ep->xs);
-			xfer_refused(x, since_ns, &gap_ns, deadline_ns);
+			xfer_refused(x, since_ns, &gap_ns, limit_ns);
 			continue;
 		}
 		since_ns = 0;
@@ -663,7 +678,7 @@ xfer_run(struct xfer *x, uint64_t deadline_ns)
 			xfer_abort(x);
 		if (x->busy == 0 && (x->rc != 0 || x->left == 0))
 			return;
-		(void)co_waitq_wait(&x->wq, deadline_ns);
+		(void)co_waitq_wait(&x->wq, limit_ns);
 	}
 }
 
@@ -715,7 +730,7 @@ rpc_credit_earn(struct rpc_in *in, const struct rpc_bulk_desc *desc)
 static int co_fn
 bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc *desc,
 	  uint64_t remote_off, const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns,
-	  bool put)
+	  uint64_t silence_ns, bool put)
 {
 	struct rpc_in_state *is = container_of(in, struct rpc_in_state, in);
 	struct xfer x;
@@ -733,10 +748,14 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 		return -DER_INVAL;
 	if (deadline_ns == 0)
 		deadline_ns = xs_now_ns(in->ep->xs) + RPC_DEADLINE_DEFAULT_MS * MSEC;
+	x.peer = owner;
+	x.begin_ns = xs_now_ns(in->ep->xs);
+	x.silence_ns = silence_ns;
 	if (!put && owner == in->peer && wants_credit(in, &x.remote)) {
 		is->ahead_bytes = x.remote.total;
 		is->pulled_bytes += x.left;
-		if (rpc_credit_pull(is->credit, remote_off, local, local_nr, deadline_ns)) {
+		if (rpc_credit_pull(is->credit, remote_off, local, local_nr,
+				    xfer_limit_ns(&x, deadline_ns))) {
 			in->ep->stats.ahead_bytes += x.left;
 			return 0;
 		}
@@ -749,7 +768,6 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 	iov_iter_init(&x.local, local, (int)local_nr);
 	x.is = is;
 	x.ep = in->ep;
-	x.peer = owner;
 	x.put = put;
 	x.rc = 0;
 	x.ready = false;
@@ -772,7 +790,16 @@ int co_fn
 rpc_bulk_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remote_off,
 	      const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns)
 {
-	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, false);
+	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, 0, false);
+}
+
+int co_fn
+rpc_bulk_pull_unless_silent(struct rpc_in *in, const struct rpc_bulk_desc *desc,
+			    uint64_t remote_off, const struct iovec *local, uint32_t local_nr,
+			    uint64_t silence_ns)
+{
+	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, in->deadline_ns,
+			 silence_ns, false);
 }
 
 int co_fn
@@ -780,7 +807,7 @@ rpc_bulk_push(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t remo
 	      const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns)
 {
 	assert(container_of(in, struct rpc_in_state, in)->once);
-	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, true);
+	return bulk_move(in, in->peer, desc, remote_off, local, local_nr, deadline_ns, 0, true);
 }
 
 int co_fn
@@ -792,7 +819,7 @@ rpc_bulk_pull_from(struct rpc_in *in, const char *uri, const struct rpc_bulk_des
 
 	if (rc != 0)
 		return rc;
-	rc = bulk_move(in, owner, desc, 0, local, local_nr, deadline_ns, false);
+	rc = bulk_move(in, owner, desc, 0, local, local_nr, deadline_ns, 0, false);
 	rpc_peer_put(owner);
 	return rc;
 }

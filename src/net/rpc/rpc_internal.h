@@ -193,6 +193,7 @@ struct rpc_peer {
 
 	uint64_t put_ns;         /* when its last reference went */
 	uint64_t heard_ns;       /* last time anything came from it */
+	uint64_t moved_ns;       /* last time a piece of its bulk data was transferred */
 	uint64_t ping_ns;        /* last ping sent, 0 = none */
 	uint64_t ping_silent_ns; /* first ping since it was last heard, 0 = none */
 	uint64_t given_up_ns;    /* first time for its silence since it was last heard, 0 = none */

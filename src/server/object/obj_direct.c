@@ -165,8 +165,8 @@ obj_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t off, cons
 
 	if (frame == NULL || !frame->is_piece)
 		return rpc_bulk_pull(in, desc, off, iov, iov_nr, in->deadline_ns);
-	rc = rpc_bulk_pull(in, desc, off, iov, iov_nr,
-			   xs_now_ns(co_xs()) + 2 * pull_limit_ns(iov, iov_nr));
+	rc =
+	    rpc_bulk_pull_unless_silent(in, desc, off, iov, iov_nr, 2 * pull_limit_ns(iov, iov_nr));
 	frame->has_stalled |= rc == -DER_TIMEDOUT;
 	return rc;
 }

@@ -231,8 +231,8 @@ int co_fn obj_direct_pull_own(struct obj_svc *svc, struct rpc_in *in,
 			      uint32_t iod_nr);
 /* How such a change ended. m is NULL for a transaction. */
 void obj_direct_ended(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, int rc);
-/* Pull from the sender of a request. A piece has little time for that, because a client has many of
- * them in flight, and each holds buffers. */
+/* Pull from the sender of a request. A piece does not wait for a client that sends nothing, because
+ * a client has many of them in flight, and each holds buffers. */
 int co_fn obj_pull(struct rpc_in *in, const struct rpc_bulk_desc *desc, uint64_t off,
 		   const struct iovec *iov, uint32_t iov_nr);
 /* The client of this request has not sent data in time. */

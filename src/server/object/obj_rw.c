@@ -325,7 +325,7 @@ obj_rw_from_client(struct obj_rw *m)
 		m->iods[i].iod_flags &= DAOS_COND_MASK;
 }
 
-/* A client that is too slow for windows loses them, and then sends one piece at a time. */
+/* A client that is too slow for its window loses it, and then sends smaller ones. */
 static int co_fn
 piece_stage(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
 	    uint64_t *ret_epoch)
