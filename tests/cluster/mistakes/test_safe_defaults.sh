@@ -62,6 +62,7 @@ copy_names_other_objects() {
 	daos container create --type=POSIX tank results
 	start-dfuse.sh -m "$work/results" --pool tank --cont results
 	head -c 3M /dev/urandom | tee results/index >results/orphan
+	# shellcheck disable=SC2094 # the file stays open while it is removed
 	{ rm results/orphan && daos filesystem copy daos://tank/results plain; } <results/orphan
 	daos container create-snap tank results --snap=plain
 	with_library results <<-'P'

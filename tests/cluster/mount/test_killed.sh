@@ -28,6 +28,7 @@ mount_and_hold() {
 	server=$(pgrep -f -- "^([^ ]*/)?dfuse -m $1 ")
 	keeper=$(pgrep -P "$server" -x dfuse-keeper)
 	rm -f signals/*
+	# shellcheck disable=SC2016 # the inner shell expands them
 	"${@:5}" bash -c 'exec 7>"$1/lock" && flock 7 && touch "$1/file" "$2/armed" && echo $$ >"$2/pid" &&
 		exec daos filesystem evict "$1/file"' - "$1" "$work/signals" &
 	eventually notifier_waits

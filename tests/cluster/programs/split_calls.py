@@ -94,7 +94,8 @@ def truncated_after_early_bytes(kept: int) -> tuple[int, bytes]:
     """The first part stores the rest of its chunk too, unless dfuse has missed the moment to see the call."""
     for _ in range(20):
         with contextlib.suppress(OtherSplit), opened(os.O_WRONLY, MIB // 2) as fd:
-            count = write_around(fd, 3 * MIB // 2, lambda: os.truncate(there, kept), lambda *args: libc.pwrite(*args, ctypes.c_long(MIB // 2)))
+            count = write_around(fd, 3 * MIB // 2, lambda: os.truncate(there, kept),
+                                 lambda *args: libc.pwrite(*args, ctypes.c_long(MIB // 2)))
             return count, there.read_bytes()
     raise OtherSplit
 

@@ -294,8 +294,8 @@ defaults_of_9_0_0() { # a conversion keeps its ACLs, its snapshots without a use
 	eventually has_finding data_older
 	eventually redundancy_is tank normal
 
-	for node in s{1..3}; do stop_server $node; done
-	for node in s{1..3}; do launch $node daos_server start; done
+	for node in s{1..3}; do stop_server "$node"; done
+	for node in s{1..3}; do launch "$node" daos_server start; done
 	eventually says converted dmg system upgrade
 	replace_agent c1 "$prefix"
 	eventually has_finding data_older

@@ -140,6 +140,7 @@ holds_map(void)
 {
 	for (uint32_t i = 0; i < holds.nr; i++)
 		if (!holds.v[i].lasting)
+			/* NOLINTNEXTLINE(bugprone-unused-return-value): it is never unmapped */
 			(void)mmap(NULL, 1, PROT_NONE, MAP_SHARED, holds.v[i].fd, 0);
 }
 
