@@ -268,7 +268,7 @@ test_create_destroy(void **state)
 	rc_is(duns_create_path(poh, in_top("/posix"), &attr), EEXIST);
 	is(in_top("/posix"), 0, attr.da_pool, attr.da_cont, NULL);
 	assert_int_equal(stat(in_top("/posix"), &st), 0);
-	assert_int_equal(st.st_mode, S_IFDIR | 0775);
+	assert_int_equal(st.st_mode, S_IFDIR | 0755); /* a site mount follows no other */
 	ok(daos_cont_open(poh, attr.da_cont, DAOS_COO_RW, &coh, NULL, NULL));
 	ok(dfs_mount(poh, coh, O_RDWR, &dfs));
 	ok(dfs_query(dfs, &da));
