@@ -2,6 +2,7 @@
 import ctypes
 import errno
 import io
+import itertools
 import json
 import os
 import pathlib
@@ -201,17 +202,69 @@ class Restores(Case):
                       {f"w{nr}": torch.full_like(buffer, 2 * nr) for nr in range(4)})
 
     def test_changed_tensor_leaves_the_old_checkpoint(self):
-        def change_and_finish(file, finish=_store._RankFile.finish):
+        def for_good(file, finish=_store._RankFile.finish):
             state["w"].numpy()[-1] += 1
             finish(file)
 
-        for nr in MIB // 8, MIB:
+        def and_back(file):
+            try:
+                for_good(file)
+            finally:
+                state["w"].numpy()[-1] -= 1
+
+        def freed(file, finish=_store._RankFile.finish):
+            state["w"].untyped_storage().resize_(0)
+            finish(file)
+
+        for change, nr in itertools.product((for_good, and_back, freed), (MIB // 8, 17 * MIB)):
             state = {"w": torch.ones(nr)}
             self.save(state)
-            with unittest.mock.patch.object(_store._RankFile, "finish", change_and_finish):
+            with unittest.mock.patch.object(_store._RankFile, "finish", change):
                 self.assertRaisesRegex(dcp.CheckpointException, "w has changed", self.save, state)
-            self.same(self.load(state), {"w": torch.ones(nr)})
+            self.same(self.load({"w": torch.zeros(nr)}), {"w": torch.ones(nr)})
             self.assertEqual(len(os.listdir(self.mounted)), 2)
+
+    def test_change_between_the_checksum_and_the_copy(self):
+        """In a subclass, and in an object that the planner serializes."""
+        from torch.testing._internal.two_tensor import TwoTensor
+
+        def changing(write):
+            def call(stream, data):
+                if len(data) == tensor.nbytes:
+                    tensor.add_(1)
+                return write(stream, data)
+            return call
+
+        tensor = torch.ones(5000)
+        self.save({"w": tensor})
+        with unittest.mock.patch.object(_store._Archive, "write", changing(_store._Archive.write)), \
+                unittest.mock.patch.object(dcp.default_planner, "io") as their_io:
+            their_io.BytesIO = type("Changing", (io.BytesIO,), {"write": changing(io.BytesIO.write)})
+            for value in TwoTensor(tensor, tensor), types.SimpleNamespace(tensor=tensor):
+                self.assertRaisesRegex(dcp.CheckpointException, "w has changed", self.save, {"w": value})
+        self.same(self.load({"w": tensor}), {"w": torch.ones(5000)})
+
+    def test_state_with_one_buffer(self):
+        class Computed(torch.Tensor):
+            def __get_tensor_shard__(self, index):
+                return buffer.fill_(int(index.fqn))
+
+        class Computing(dict):
+            def __getitem__(self, name):
+                return buffer.fill_(int(name))
+
+        class Unchanged(dcp.DefaultSavePlanner):
+            def set_up_planner(self, state, *arguments, **options):
+                super().set_up_planner(state, *arguments, **options)
+                self.state_dict = Computing(state)
+
+        self.addCleanup(torch.serialization.set_crc32_options, True)
+        for computes, buffer in itertools.product((False, True), (torch.zeros(MIB // 8), torch.zeros(MIB))):
+            torch.serialization.set_crc32_options(computes)
+            for value, planner in (buffer.as_subclass(Computed), None), (buffer, Unchanged()):
+                self.save(dict.fromkeys("0123", value), planner=planner)
+                self.same(self.load({name: torch.ones_like(buffer) for name in "0123"}),
+                          {name: torch.full_like(buffer, int(name)) for name in "0123"})
 
     def test_subclasses_of_tensors(self):
         from torch.testing._internal.two_tensor import TwoTensor

@@ -1,8 +1,9 @@
-"""Stores the items of a distributed checkpoint from the memory of their tensors."""
+"""Stores the items of a distributed checkpoint, without a whole copy of a large tensor."""
 from __future__ import annotations
 
-import io
-from collections import deque
+import mmap
+import zipfile
+from collections import OrderedDict, deque
 from functools import partial
 from typing import Any, Callable, NamedTuple
 
@@ -12,7 +13,7 @@ from torch.distributed.checkpoint import default_planner, filesystem, planner, s
 from .. import _native
 from .._mount import Mount, absolute
 from .._streams import GATHER_BYTES, MIB, STORE_BYTES, WriteBuffer
-from ._archive import recorded_crc
+from ._archive import check_records, recorded_crc
 from ._fill import pinned, size_of
 from ._threads import Pipeline
 
@@ -23,12 +24,36 @@ _PINNED_BYTES_MAX = 256 * MIB
 _BATCH_BYTES = 64 * MIB
 _BATCH_PIECES_MAX = 4096
 _IN_FLIGHT = 8
+_PLAIN_TYPES = torch.Tensor, torch.nn.Parameter
+
+
+def _changed(name: str) -> RuntimeError:
+    return RuntimeError(f"The checkpoint was not saved, because {name} has changed meanwhile; save a copy of it, "
+                        "or change it only after the save")
+
+
+class _Original:
+    """The memory of one of the caller's tensors, and the checksum that the archive has for it. A checksum of 0 is not compared."""
+
+    def __init__(self, name: str, piece: _Piece, crc: int) -> None:
+        self._name, self._memory, self._crc = name, piece.owner, crc
+        self._place = _native.address(piece.data), len(piece.data)
+        self._left_bytes, self._copied_crc = len(piece.data), 0
+
+    def copy_next(self, data: memoryview, to: memoryview) -> None:
+        """The copy is compared, because the tensor may change and change back. The reader would refuse one that differs."""
+        if (self._memory.data_ptr(), self._memory.nbytes()) != self._place:  # it was resized, and `data` is freed
+            raise _changed(self._name)
+        _native.copy(to, data)
+        self._left_bytes -= len(data)
+        self._copied_crc = _native.join_crcs(self._copied_crc, _native.crc(to), len(to))
+        if self._left_bytes == 0 and self._crc not in (0, self._copied_crc):
+            raise _changed(self._name)
 
 
 class _Piece(NamedTuple):
     data: memoryview
-    owner: Any = None  # keeps that memory
-    crc: int = 0  # if the memory is the caller's: the checksum that the archive has for it
+    owner: Any = None  # keeps that memory; an `_Original` if the caller can change it
 
 
 class _Archive:
@@ -67,56 +92,77 @@ def _on_host(tensor: torch.Tensor) -> torch.Tensor:
     return pinned((like.numel(),), like.dtype, tensor.device).as_strided(like.shape, like.stride()).copy_(tensor)
 
 
-def _serialize(tensor: torch.Tensor, is_copy: bool) -> list[_Piece]:
+def _serialize(name: str, tensor: torch.Tensor, is_copy: bool) -> list[_Piece]:
     if tensor.untyped_storage().nbytes() != size_of(tensor):  # torch.save() of a view would store the whole tensor behind it
         tensor, is_copy = tensor.clone(), True
     pieces = _Archive(tensor).pieces()
+    if type(tensor) is not torch.Tensor:
+        return _checked(name, b"".join([piece.data.obj for piece in pieces]))
     for at, piece in enumerate(pieces):
         if piece.owner is not None and not is_copy:
-            pieces[at] = piece._replace(crc=recorded_crc(pieces[at + 1].data) or 0)
+            pieces[at] = piece._replace(owner=_Original(name, piece, recorded_crc(pieces[at + 1].data) or 0))
     return pieces
 
 
-def _returns_the_state(save_planner: Any) -> bool:
-    """A planner that transforms the tensors may hand out one buffer for all of them."""
-    return all(getattr(getattr(save_planner, name, None), "__func__", None) is getattr(default_planner.DefaultSavePlanner, name)
-               for name in ("resolve_data", "lookup_object", "transform_object"))
+def _checked(name: str, data: bytes) -> list[_Piece]:
+    """PyTorch computes the checksum of a tensor before it writes the tensor."""
+    try:
+        check_records(data)
+    except zipfile.BadZipFile as error:
+        raise _changed(name) from error
+    return [_Piece(memoryview(data))]
 
 
-def _tensor_job(tensor: torch.Tensor, stays: bool) -> Callable[[], list[_Piece]]:
+def _plain_state(save_planner: Any) -> dict[str, Any]:
+    """The planner's state, if the planner hands out its values as they are. Any other may hand out one buffer for all tensors."""
+    state: Any = getattr(save_planner, "state_dict", None)
+    is_default = all(getattr(getattr(save_planner, name, None), "__func__", None) is getattr(default_planner.DefaultSavePlanner, name)
+                     for name in ("resolve_data", "lookup_object", "transform_object"))
+    return state if is_default and type(state) in (dict, OrderedDict) else {}
+
+
+def _holds(value: Any, tensor: torch.Tensor) -> bool:
+    """Tell whether a value of the state holds the tensor. A subclass may instead compute it, in one buffer for all values."""
+    if value is None or type(tensor) not in _PLAIN_TYPES:
+        return False
+    if not hasattr(value, "__get_tensor_shard__"):
+        return True
+    local: Any = getattr(value, "_local_tensor", None)  # of a DTensor
+    return type(local) in _PLAIN_TYPES and local.data_ptr() == tensor.data_ptr()
+
+
+def _tensor_job(name: str, tensor: torch.Tensor, stays: bool) -> Callable[[], list[_Piece]]:
     """`stays` tells whether the tensor keeps its contents until the save ends."""
     if tensor.device.type != "cpu":
-        return partial(_serialize, _on_host(tensor), True)
+        return partial(_serialize, name, _on_host(tensor), True)
     if type(tensor) is not torch.Tensor:  # a subclass need not have clone(), and its archive copies everything
-        pieces = _serialize(tensor, True)
+        pieces = _serialize(name, tensor, True)
         return lambda: pieces
     if stays and size_of(tensor) >= _ITEM_BYTES_MIN:
-        return partial(_serialize, tensor, False)
-    return partial(_serialize, tensor.clone(), True)
+        return partial(_serialize, name, tensor, False)
+    return partial(_serialize, name, tensor.clone(), True)
 
 
-def _require_unchanged(lent: list[tuple[str, _Piece]]) -> None:
-    """A tensor that has changed since its checksum was computed would make a checkpoint that cannot be loaded."""
-    def compare(name: str, piece: _Piece, crc: int) -> None:
-        if crc != piece.crc:
-            raise RuntimeError(f"The checkpoint was not saved, because {name} has changed meanwhile; save a copy of it, "
-                               "or change it only after the save")
-
-    with Pipeline(_AHEAD_BYTES) as pipeline:
-        for name, piece in lent:
-            pipeline.add(partial(_native.crc, piece.data), partial(compare, name, piece), 0, here=len(piece.data) < _THREAD_BYTES)
-
-
-def _bytes_job(stream: io.BytesIO) -> Callable[[], list[_Piece]]:
-    return lambda: [_Piece(memoryview(_native.copied(stream.getbuffer())))]
+def _cut(pieces: deque[_Piece], nr: int) -> list[_Piece]:
+    """Remove the first nr bytes."""
+    taken = []
+    while nr > 0:
+        data, owner = pieces.popleft()
+        if len(data) > nr:
+            pieces.appendleft(_Piece(data[nr:], owner))
+        taken.append(_Piece(data[:nr], owner))
+        nr -= len(data)
+    return taken
 
 
 class _RankFile(WriteBuffer):
-    """A file that is written from pieces of memory which do not change until it is closed, so it copies none."""
+    """A file that is written from pieces of memory. It copies only those of the caller, into one reused buffer."""
 
     def __init__(self, mount: Mount, path: str) -> None:
         self._pieces: deque[_Piece] = deque()
         self._pieces_bytes = 0
+        self._copies = memoryview(mmap.mmap(-1, _BATCH_BYTES, mmap.MAP_PRIVATE))  # takes memory only as it fills
+        _native.prefer_huge_pages(self._copies)
         super().__init__(mount, path)
 
     def tell(self) -> int:
@@ -130,21 +176,22 @@ class _RankFile(WriteBuffer):
         if len(self._pieces) > _BATCH_PIECES_MAX and self._pieces_bytes >= GATHER_BYTES:
             self._store_pieces(self._pieces_bytes - self._pieces_bytes % GATHER_BYTES)
 
-    def _take(self, nr: int) -> list[_Piece]:
-        taken = []
+    def _take(self, nr: int) -> deque[_Piece]:
+        """At most _BATCH_BYTES, which cannot change until the next call."""
+        taken, free = deque[_Piece](), self._copies
         self._pieces_bytes -= nr
-        while nr > 0:
-            data, owner, _ = self._pieces.popleft()
-            if len(data) > nr:
-                self._pieces.appendleft(_Piece(data[nr:], owner))
-            taken.append(_Piece(data[:nr], owner))
-            nr -= len(data)
+        for piece in _cut(self._pieces, nr):
+            if isinstance(piece.owner, _Original):
+                copy, free = free[:len(piece.data)], free[len(piece.data):]
+                piece.owner.copy_next(piece.data, copy)
+                piece = _Piece(copy)
+            taken.append(piece)
         return taken
 
     def _store_pieces(self, nr: int) -> None:
         """In requests that begin at multiples of GATHER_BYTES, and so are whole stripes."""
-        file, first = self._file(), self._stored_bytes
-        taken = {first + at: self._take(min(GATHER_BYTES, nr - at)) for at in range(0, nr, GATHER_BYTES)}
+        file, first, batch = self._file(), self._stored_bytes, self._take(nr)
+        taken = {first + at: _cut(batch, min(GATHER_BYTES, nr - at)) for at in range(0, nr, GATHER_BYTES)}
         with self._mount.naming(self._path):
             _native.write_vectors(tuple((file, at, tuple(piece.data for piece in pieces)) for at, pieces in taken.items()), _IN_FLIGHT)
         self._stored_bytes += nr
@@ -159,29 +206,23 @@ class _RankFile(WriteBuffer):
 def store(mount: Mount, directory: str, name: str, items: list[Any], save_planner: Any) -> list[Any]:
     """Write the items to a new file. Threads compute the checksums of the next tensors while the caller's thread sends the earlier ones."""
     results: list[Any] = []
-    lent: list[tuple[str, _Piece]] = []
-    stays = _returns_the_state(save_planner)
+    state = _plain_state(save_planner)
 
     def append(item: Any, pieces: list[_Piece]) -> None:
         offset = file.tell()
-        lent.extend((item.index.fqn, piece) for piece in pieces if piece.crc)
         file.append(pieces)
         place = filesystem._StorageInfo(name, offset, file.tell() - offset)
         results.append(storage.WriteResult(index=item.index, size_in_bytes=place.length, storage_data=place))
 
     with _RankFile(mount, absolute(directory, name)) as file:
-        try:
-            with Pipeline(_AHEAD_BYTES) as pipeline:
-                for item in items:
-                    data = save_planner.resolve_data(item)
-                    is_bytes = item.type == planner.WriteItemType.BYTE_IO
-                    size = max(data.getbuffer().nbytes if is_bytes else size_of(data), _ITEM_BYTES_MIN)
-                    pipeline.make_room(size)
-                    job = _bytes_job(data) if is_bytes else _tensor_job(data.detach(), stays)
-                    pipeline.add(job, partial(append, item), size, here=is_bytes or size < _THREAD_BYTES)
-            file.finish()
-        except OSError:  # the servers refuse data that changes on its way
-            _require_unchanged(lent)
-            raise
-        _require_unchanged(lent)
+        with Pipeline(_AHEAD_BYTES) as pipeline:
+            for item in items:
+                fqn, data = item.index.fqn, save_planner.resolve_data(item)
+                is_bytes = item.type == planner.WriteItemType.BYTE_IO
+                size = max(data.getbuffer().nbytes if is_bytes else size_of(data), _ITEM_BYTES_MIN)
+                pipeline.make_room(size)
+                job = (partial(_checked, fqn, _native.copied(data.getbuffer())) if is_bytes
+                       else _tensor_job(fqn, data.detach(), _holds(state.get(fqn), data)))
+                pipeline.add(job, partial(append, item), size, here=is_bytes or size < _THREAD_BYTES)
+        file.finish()
     return results

@@ -84,8 +84,8 @@ class DaosWriter(_Directory, storage.StorageWriter):
     The checkpoint appears when all ranks have written their files. An earlier one in the same directory stays valid until then.
     Of saves that overlap, the one that began last stays. With `use_collectives=False`, that holds for the part of each rank by itself.
 
-    Tensors on the host are sent from their own memory, and the save fails if one changes meanwhile. Those on a device pass through
-    reused pinned memory.
+    Tensors on the host pass through one buffer of 64 MiB, and the save fails if one changes while it is stored. Those on a device pass
+    through reused pinned memory.
     """
 
     def __init__(self, pool: str, cont: str, path: str | os.PathLike[str]) -> None:
