@@ -5,7 +5,6 @@ import os
 import pathlib
 import pickle
 import random
-import re
 import resource
 import signal
 import subprocess
@@ -30,10 +29,6 @@ def decode(data):
 
 def labelled(data, path):
     return int(data), int(path.split("/")[-2])
-
-
-def status_mib(field):
-    return int(re.findall(rf"{field}:\s*(\d+)", pathlib.Path("/proc/self/status").read_text())[0]) / 1024
 
 
 class Case(unittest.TestCase):
@@ -209,7 +204,7 @@ class Checkpoints(Case):
             self.files.writer("f").write(b"new")
         self.assertEqual((os.listdir(self.mounted), opened(os.O_RDONLY).reader("f").read()), (["f"], b"old"))
 
-    def test_reader_keeps_its_version_and_does_not_double_the_memory(self):
+    def test_reader_keeps_its_version(self):
         tensors = [torch.full((16 * MIB,), 0.5), *(torch.full((25000,), float(nr)) for nr in range(600))]
         with self.files.writer("f") as file:
             torch.save(tensors, file)
@@ -217,27 +212,25 @@ class Checkpoints(Case):
         for change in (lambda: self.put("f", b"new"), (self.mounted / "f").unlink,
                        lambda: (self.mounted / "f").write_bytes(bytes(len(data)))):
             self.put("f", data)
-            pathlib.Path("/proc/self/clear_refs").write_text("5")
-            before = status_mib("VmRSS")
             stream = self.files.reader("f")
             change()
             loaded = torch.load(stream)
-            self.assertLess(status_mib("VmHWM") - before, 1.3 * len(data) / MIB)
             self.assertTrue(all(map(torch.equal, loaded, tensors)))
             self.assertTrue(stream.getvalue() == data)
 
-    def test_reader_without_room_for_its_temporary_file(self):
-        data = random.Random(1).randbytes(17 * MIB)
-        self.put("f", data)
-        limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-        self.addCleanup(resource.setrlimit, resource.RLIMIT_FSIZE, limits)
-        for limit in 0, 5 * MIB, limits[0]:
-            stream, buffer, fds = self.files.reader("f"), bytearray(len(data)), os.listdir("/proc/self/fd")
-            resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limits[1]))
-            stream.readinto(buffer)
-            resource.setrlimit(resource.RLIMIT_FSIZE, limits)
-            self.assertTrue(buffer == data == stream.getvalue())
-            self.assertEqual(os.listdir("/proc/self/fd"), fds)
+    def test_reader_writes_no_local_file(self):
+        """The servers may encrypt their storage, which no client can find out."""
+        def files():
+            links = (pathlib.Path("/proc/self/fd", name) for name in os.listdir("/proc/self/fd"))
+            return {link.name for link in links if link.is_file()}
+
+        tensor = torch.arange(5 * MIB)
+        with self.files.writer("f") as file:
+            torch.save(tensor, file)
+        before = files()
+        with self.files.reader("f") as stream:
+            self.assertTrue(torch.equal(torch.load(stream), tensor))
+            self.assertEqual(files(), before)
 
     def test_reader_is_a_bytes_io(self):
         rng = random.Random(1)

@@ -9,7 +9,6 @@ from typing import Any, BinaryIO
 from .._classes import class_id
 from .._mount import Mount, absolute
 from .._streams import CALL_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer
-from .._whole import SMALLEST_BYTES, WholeFile
 
 
 class Checkpoint:
@@ -49,12 +48,11 @@ class Checkpoint:
     def reader(self, file: str | os.PathLike[str], stream: BinaryIO | None = None) -> BinaryIO:
         """Read the whole file into `stream`, or into a new `io.BytesIO`, and return that stream rewound.
 
-        No later change of the file affects the stream. For a file of 16 MiB or more, the new stream moves what `readinto()` has
-        delivered to an unnamed file in TMPDIR, if there is room. So `torch.load()` does not double the memory, if TMPDIR is on a disk.
+        No later change of the file affects the stream. A new one is all in memory, so `torch.load()` needs half as much with `open()`.
         """
         with Reader(self._mount, self._path(file), self._options) as source:
             if stream is None:
-                return WholeFile(source) if source.size >= SMALLEST_BYTES else source.load()
+                return source.load()
             while piece := source.load(32 * MIB).getvalue():
                 stream.write(piece)
         stream.seek(0)
