@@ -1,6 +1,7 @@
 """Stores the items of a distributed checkpoint, without a whole copy of a large tensor."""
 from __future__ import annotations
 
+import io
 import mmap
 import zipfile
 from collections import OrderedDict, deque
@@ -143,6 +144,10 @@ def _tensor_job(name: str, tensor: torch.Tensor, stays: bool) -> Callable[[], li
     return partial(_serialize, name, tensor.clone(), True)
 
 
+def _bytes_job(name: str, stream: io.BytesIO) -> Callable[[], list[_Piece]]:
+    return partial(_checked, name, _native.copied(stream.getbuffer()))
+
+
 def _cut(pieces: deque[_Piece], nr: int) -> list[_Piece]:
     """Remove the first nr bytes."""
     taken = []
@@ -221,8 +226,7 @@ def store(mount: Mount, directory: str, name: str, items: list[Any], save_planne
                 is_bytes = item.type == planner.WriteItemType.BYTE_IO
                 size = max(data.getbuffer().nbytes if is_bytes else size_of(data), _ITEM_BYTES_MIN)
                 pipeline.make_room(size)
-                job = (partial(_checked, fqn, _native.copied(data.getbuffer())) if is_bytes
-                       else _tensor_job(fqn, data.detach(), _holds(state.get(fqn), data)))
+                job = _bytes_job(fqn, data) if is_bytes else _tensor_job(fqn, data.detach(), _holds(state.get(fqn), data))
                 pipeline.add(job, partial(append, item), size, here=is_bytes or size < _THREAD_BYTES)
         file.finish()
     return results
