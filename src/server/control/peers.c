@@ -109,6 +109,8 @@ engines_add(struct peers_view *view, const json_t *server)
 {
 	uris_add(view->uris, &view->nr, json_object_get(server, "uris"), 2);
 	uris_add(view->replicas, &view->replica_nr, json_object_get(server, "replicas"), SIZE_MAX);
+	view->features |= json_u64(server, "features");
+	view->has_older |= json_object_get(server, "features") == NULL;
 }
 
 static json_t *

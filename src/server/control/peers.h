@@ -32,6 +32,8 @@ struct peers_view {
 	uint32_t replica_nr;
 	char member[HOST_TEXT_LEN]; /* one whose storage belongs to a system, or "" */
 	char silent[HOST_TEXT_LEN]; /* one that did not answer, or "" */
+	uint64_t features;          /* that one of them knows the system to have */
+	bool has_older;             /* one runs a release that states no features */
 };
 
 /* Resolves the names in mgmt_svc_replicas. conf must outlive the result. */
@@ -61,8 +63,8 @@ void peers_await_check(struct peers *peers);
 uint32_t peers_listen_ms(const struct peers *peers);
 
 /* Register a function that says what this server is, for both its questions and its answers: addr,
- * member, uuid, uris and replicas. The function returns a new reference. voted() is called when
- * peers_votes() may have changed. */
+ * member, uuid, features, uris and replicas. The function returns a new reference. voted() is
+ * called when peers_votes() may have changed. */
 void peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg),
 		       void (*voted)(void *arg), void *arg);
 /* Return the answer to a question of another server. */

@@ -21,6 +21,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "toolkit/control/host.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/os_clock.h"
 #include "server/control/storage/bulk.h"
@@ -59,6 +60,7 @@ struct child {
 	struct format_opts opts; /* likewise */
 	uint64_t format_ms;      /* likewise: when that was */
 	uuid_t system;           /* under the lock: that the last process has named, or null */
+	uint64_t features;       /* under the lock: of that system */
 	bool foreign;            /* the process is being stopped because of that */
 	bool began_empty;        /* under the lock: the storage of the process */
 	bool searching;          /* under the lock: it has joined, and lost the service */
@@ -292,29 +294,39 @@ await_format(struct sup *sup, struct child *c, const char *why)
 	c->start_at_ms = 0;
 }
 
-bool
-sup_knows_system(struct sup *sup)
+static bool
+has_devices(const struct server_conf *conf)
 {
-	struct peers_view others;
-	bool knows;
-
-	peers_view(sup->c.peers, &others);
-	knows = others.member[0] != '\0';
-	pthread_mutex_lock(&sup->lock);
-	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
-		knows |= c->pub.rank != MGMT_RANK_NONE;
-	pthread_mutex_unlock(&sup->lock);
-	return knows;
+	for (const struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count;
+	     e++)
+		for (unsigned i = 0; i < e->bulk_nr; i++)
+			if (e->bulk[i].device)
+				return true;
+	return false;
 }
 
-/* An automatic format cannot ask the service for its level, so it signs only in a new system. */
-static bool
-is_surely_new(struct sup *sup)
+bool
+sup_signs_devices(struct sup *sup, bool new_system)
 {
 	struct peers_view others;
+	uint64_t features;
+	bool exists;
 
+	if (!has_devices(sup->c.conf))
+		return false;
+	peers_ask(sup->c.peers);
 	peers_view(sup->c.peers, &others);
-	return others.silent[0] == '\0' && !sup_knows_system(sup);
+	exists = others.member[0] != '\0';
+	features = others.features;
+	pthread_mutex_lock(&sup->lock);
+	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++) {
+		exists |= c->pub.rank != MGMT_RANK_NONE;
+		features |= c->foreign ? 0 : c->features;
+	}
+	pthread_mutex_unlock(&sup->lock);
+	if (exists)
+		return (features & FEAT_LEVEL_11) != 0;
+	return !others.has_older && (others.silent[0] == '\0' || new_system);
 }
 
 /* False: the engine cannot start, and its state says why. */
@@ -323,12 +335,15 @@ storage_prepare(struct sup *sup, struct child *c)
 {
 	const struct conf_engine *e = c->conf;
 	char why[CONF_ERR_LEN];
-	struct format_opts opts = {.signs = !storage_formatted(e->scm_dir) && is_surely_new(sup)};
+	struct format_opts opts;
+	bool is_automatic;
 
 	pthread_mutex_lock(&sup->lock);
-	if (c->may_format)
-		opts = c->opts;
+	is_automatic = !c->may_format;
+	opts = is_automatic ? (struct format_opts){0} : c->opts;
 	pthread_mutex_unlock(&sup->lock);
+	if (is_automatic && !storage_formatted(e->scm_dir))
+		opts.signs = sup_signs_devices(sup, false);
 	if (storage_state(e, why) != STORAGE_READY &&
 	    storage_format(sup->c.conf, e, opts, why) != 0) {
 		await_format(sup, c, why);
@@ -393,6 +408,7 @@ child_start(struct sup *sup, uint32_t idx)
 	pthread_mutex_lock(&sup->lock);
 	c->searching = c->misses_rank = c->foreign = false;
 	uuid_clear(c->system);
+	c->features = 0;
 	c->began_empty = !storage_formatted(e->scm_dir);
 	args_fill(sup, idx, fds[1], ms_fds[0], &args);
 	pthread_mutex_unlock(&sup->lock);
@@ -444,6 +460,8 @@ status_line(struct sup *sup, struct child *c, const char *line)
 		}
 	} else if (strncmp(line, "system ", 7) == 0 && uuid_parse(line + 7, c->system) == 0) {
 		peers_check(sup->c.peers);
+	} else if (strncmp(line, "features ", 9) == 0) {
+		c->features = strtoull(line + 9, NULL, 10);
 	} else if (strncmp(line, "incarnation ", 12) == 0) {
 		c->incarnation = strtoull(line + 12, NULL, 10);
 	} else if (sscanf(line, "state %u %u", &state, &rank) == 2) {
@@ -1063,11 +1081,14 @@ describe(void *arg)
 	json_t *uris = json_array(), *replicas = json_array();
 	char system[UUID_STR_LEN] = "";
 	const struct child *own;
+	uint64_t features = 0;
 
 	pthread_mutex_lock(&sup->lock);
 	own = system_find_locked(sup);
-	if (own != NULL)
+	if (own != NULL) {
 		uuid_unparse_lower(own->system, system);
+		features = own->features;
+	}
 	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++) {
 		if (c->pub.rank == MGMT_RANK_NONE || c->pub.pid == 0 || c->pub.uri[0] == '\0' ||
 		    c->foreign || restore_is_pending(c->conf, NULL))
@@ -1077,8 +1098,9 @@ describe(void *arg)
 			json_array_append_new(replicas, json_string(c->pub.uri));
 	}
 	pthread_mutex_unlock(&sup->lock);
-	return json_pack("{s:s,s:b,s:s,s:o,s:o}", "addr", sup->c.control_addr, "member",
-			 sup_is_member(sup), "uuid", system, "uris", uris, "replicas", replicas);
+	return json_pack("{s:s,s:b,s:s,s:I,s:o,s:o}", "addr", sup->c.control_addr, "member",
+			 sup_is_member(sup), "uuid", system, "features", (json_int_t)features,
+			 "uris", uris, "replicas", replicas);
 }
 
 int

@@ -80,7 +80,8 @@ void sup_kill(struct sup *sup, uint32_t idx, int pid);
  * returns how many. If one would be refused, none begins: the result is negative, and err says why.
  */
 int sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN]);
-/* Tell whether an engine of this server, or another listed server, belongs to a system. */
-bool sup_knows_system(struct sup *sup);
+/* Tell whether a format may give devices the signature for blkid. The system must be new, or have
+ * level 11. It may wait a second for the other servers. */
+bool sup_signs_devices(struct sup *sup, bool new_system);
 
 #endif

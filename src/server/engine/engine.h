@@ -20,7 +20,8 @@
  * "missing 0" as it leads that service while a rank is away or not, "stop" when the
  * service asked it to stop (then it ends with status 0), "error TEXT" before it ends because of
  * one; "state" says AWAIT_FORMAT after that if only 'dmg storage format' can help. SIGTERM ends it
- * cleanly with status 0, and SIGHUP reopens its log file.
+ * cleanly with status 0, and SIGHUP reopens its log file. The lines "system UUID" and
+ * "features NUMBER" describe the system that the storage belongs to.
  */
 #ifndef SERVER_ENGINE_H
 #define SERVER_ENGINE_H
@@ -84,8 +85,8 @@ struct engine_conf {
 	/* Told of progress: state is enum sys_rank_state; NULL = not wanted. Called on the system
 	 * xstream. */
 	void (*on_state)(uint32_t state, uint32_t rank, void *arg);
-	/* The UUID of the system that the storage belongs to, once it has one; may be NULL. */
-	void (*on_system)(const uint8_t *uuid, void *arg);
+	/* The system that the storage belongs to, and each gain of features; may be NULL. */
+	void (*on_system)(const uint8_t *uuid, uint64_t features, void *arg);
 	/* The addresses of the management service's replicas, at each join and change; may be NULL.
 	 */
 	void (*on_replicas)(char *const *uris, size_t nr, void *arg);

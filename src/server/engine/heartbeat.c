@@ -299,6 +299,7 @@ take_features(struct engine *e, uint64_t features)
 	if (rc != 0)
 		return rc;
 	atomic_store(&e->features, e->sb->features);
+	life_tell_system(e);
 	life_upgrade_replica(e);
 	engine_mirror_retry(e);
 	return 0;

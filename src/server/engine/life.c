@@ -52,7 +52,7 @@ void
 life_tell_system(struct engine *e)
 {
 	if (e->conf.on_system != NULL && !uuid_is_null(e->sb->system_uuid))
-		e->conf.on_system(e->sb->system_uuid, e->conf.cb_arg);
+		e->conf.on_system(e->sb->system_uuid, e->sb->features, e->conf.cb_arg);
 }
 
 void

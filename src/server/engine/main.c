@@ -105,12 +105,13 @@ on_state(uint32_t state, uint32_t rank, void *arg)
 }
 
 static void
-on_system(const uint8_t *uuid, void *arg)
+on_system(const uint8_t *uuid, uint64_t features, void *arg)
 {
 	char text[UUID_STR_LEN];
 
 	uuid_unparse_lower(uuid, text);
 	status(arg, "system %s", text);
+	status(arg, "features %" PRIu64, features);
 }
 
 static void

@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.sh"
 
 full_tests three_servers_job device_guards replaced_device resized_pool mounted_tiers generated_file client_interfaces mount_interfaces mount_silent_link
+full_tests joined_drive_is_signed joined_drive_suits_older_system
 
 setup() { :; }
 
@@ -154,6 +155,28 @@ replaced_device() {
 	eventually says "Data redundancy: normal" on srv1 dmg pool query tank
 	verify srv1 tank files
 	not cmp -s -n 198MiB -i 2MiB:0 "$new" /dev/zero
+}
+
+second_server_joins() { # second_server_joins PREFIX: of the first one. $drive is that of the second
+	local node
+	make_nodes srv1 srv2
+	for node in srv1 srv2; do
+		make_device drive 200M
+		configure_site "s/^mgmt_svc_replicas:.*/mgmt_svc_replicas: [srv1]/; $(on_devices "$drive")" $node
+	done
+	PATH=$1/bin:$PATH start_server srv1 --auto-format
+	eventually says Joined on srv1 dmg -l srv1 system query
+	start_server srv2 --auto-format
+	eventually joined srv1 2
+}
+joined_drive_is_signed() {
+	second_server_joins "$prefix"
+	[ "$(blkid -p -o value -s TYPE "$drive")" = jbd ]
+}
+joined_drive_suits_older_system() { # 10.0.0 does not open a drive with the signature
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}"
+	second_server_joins "$old"
+	not blkid -p "$drive"
 }
 
 mounted_tiers() {

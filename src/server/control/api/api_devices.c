@@ -519,7 +519,8 @@ replace(struct call *call)
 	rc = p.kind == BULK_OTHER ? check_dispensable(call, &r) : 0;
 	if (rc != 0)
 		return rc;
-	rc = exchange(call, &r, &p, (struct format_opts){.signs = devices_get_signature(call)});
+	rc = exchange(call, &r, &p,
+		      (struct format_opts){.signs = sup_signs_devices(call->api->c.sup, false)});
 	if (rc == -DER_EXIST && p.kind == BULK_OTHER)
 		snprintf(call->error + strlen(call->error),
 			 sizeof(call->error) - strlen(call->error),

@@ -179,8 +179,6 @@ int do_support_read(struct call *call);
 
 /* --- api_storage.c --- */
 int do_storage_format(struct call *call);
-/* Tell whether the system is new or has level 11, so that no earlier release has to open it. */
-bool devices_get_signature(struct call *call);
 int do_storage_await_join(struct call *call);
 int do_storage_scan(struct call *call);
 int do_network_scan(struct call *call);

@@ -19,7 +19,6 @@
 #include "server/control/storage/disks.h"
 #include "server/control/storage/restore.h"
 #include "server/topo/topo.h"
-#include "proto/feature.h"
 
 int
 pools_replace(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *nr)
@@ -149,34 +148,6 @@ nothing_to_format(struct call *call, bool replace)
 			    : "storage format invoked on a running system");
 }
 
-static bool
-has_devices(const struct server_conf *conf)
-{
-	for (const struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count;
-	     e++)
-		for (unsigned i = 0; i < e->bulk_nr; i++)
-			if (e->bulk[i].device)
-				return true;
-	return false;
-}
-
-bool
-devices_get_signature(struct call *call)
-{
-	const Mgmt__SystemQueryRep *rep;
-	struct peers_view view;
-
-	if (!has_devices(call->api->c.conf))
-		return false;
-	peers_ask(call->api->c.peers);
-	peers_view(call->api->c.peers, &view);
-	if (!sup_knows_system(call->api->c.sup))
-		return view.silent[0] == '\0' || bool_of(call, "new_system");
-	rep = call_ranks(call, "");
-	call->error[0] = '\0';
-	return rep != NULL && (rep->features & FEAT_LEVEL_11) != 0;
-}
-
 int
 do_storage_format(struct call *call)
 {
@@ -188,7 +159,7 @@ do_storage_format(struct call *call)
 	int nr, waiting_nr, rc;
 
 	await_started(sup);
-	opts.signs = devices_get_signature(call);
+	opts.signs = sup_signs_devices(sup, bool_of(call, "new_system"));
 	if (opts.force)
 		sup_stop_restored(sup);
 	rc = devices_format(call, opts, &done);
