@@ -129,17 +129,20 @@ links_on_a_site_mount() {
 	[ -z "$(ls -A "$top")" ]
 
 	as_user daos container create --type=POSIX --path "$home1/ignored" tank ignored
-	as_user mkdir "$top/old"
+	as_user mkdir -p "$top/old/a/b"
 	as_user touch "$top/old/hidden" "$top/beside"
 	as_user setfattr -n user.daos -v "$(getfattr --only-values -n user.daos "$home1/ignored" | tr -d '\0')" "$top/old"
 	for command in touch mkdir mkfifo 'ln -s x' "ln $top/beside" "mv $top/beside"; do
 		# shellcheck disable=SC2086
-		fails_with 'Object is remote' as_user $command "$top/old/new"
+		for dir in old old/a/b; do fails_with 'Object is remote' as_user $command "$top/$dir/new"; done
 	done
+	as_user mv "$top/old/a" "$top/a"
+	as_user touch "$top/a/b/new"
 	as_user mv "$top/old/hidden" "$top/found"
 
 	as_user daos container update-acl tank hers -e A::root@:rwt
 	as_user daos container link --path "$top/link" tank hers
+	fails_with 'has made an entry' dmg container update-acl tank hers -e A::root@:rt
 	as_user touch "$top/link/file"
 	as_user daos filesystem find daos://tank/hers | grep '/file$'
 	install -d -o "$user2" "$work/site/his"

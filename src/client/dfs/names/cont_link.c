@@ -105,14 +105,33 @@ cont_link_read(struct dfs_inode *dir, struct dfs_cont_link *ret_link)
 	return rc;
 }
 
+/* Tell whether the directory is a link or, as far as known, hidden beneath one. */
+static bool
+is_in_link(struct dfs_inode *dir)
+{
+	struct dfs_inode *at = inode_ref(dir);
+	char name[DFS_MAX_NAME + 1];
+	struct dfs_cont_link link;
+
+	while (at != NULL && cont_link_read(at, &link) != 0) {
+		struct dfs_inode *above = inode_parent(at, name);
+
+		inode_put(dir->dfs, at);
+		at = above;
+	}
+	if (at == NULL)
+		return false;
+	inode_put(dir->dfs, at);
+	return true;
+}
+
 /* A mount that has come here does not follow the link, and shows the directory itself. */
 int
 cont_link_refusal(struct dfs_inode *dir, const char *name)
 {
-	struct dfs_cont_link link;
 	struct dfs_inode *inode;
 
-	if (cont_link_read(dir, &link) != 0)
+	if (!is_in_link(dir))
 		return 0;
 	if (inode_lookup(dir->dfs, dir, name, NULL, &(struct dfs_entry){0}, &inode) != 0)
 		return EREMOTE;

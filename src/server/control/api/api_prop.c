@@ -288,7 +288,20 @@ may_concern_owner(const struct access *now, struct daos_ace *ace)
 	       strcmp(ace->dae_principal, now->user) == 0;
 }
 
-/* Refuse a change that could close the owner's handles, and mark the entries of any other. */
+/* Tell whether the list has an entry for that principal that no administrator has made. */
+static bool
+has_owners_entry(struct daos_acl *acl, const struct daos_ace *ace)
+{
+	struct daos_ace *old;
+
+	return daos_acl_get_ace_for_principal(
+		   acl, ace->dae_principal_type,
+		   ace->dae_principal_len > 0 ? ace->dae_principal : NULL, &old) == 0 &&
+	       old->dae_reserv != ACE_BY_ADMIN;
+}
+
+/* Refuse a change that could close the owner's handles or replace an entry of hers, and mark the
+ * entries of any other. She may work through a site's mount that her entry admits. */
 static int
 cont_change_prepare(struct call *call, const struct access *now, struct daos_acl *acl, uint32_t how)
 {
@@ -298,6 +311,12 @@ cont_change_prepare(struct call *call, const struct access *now, struct daos_acl
 			return fail(call, -DER_NO_PERM,
 				    "that could change the rights of the owner %s; name another "
 				    "user, or use 'dmg container set-owner'",
+				    now->user);
+		if (how != ACL_REMOVE && has_owners_entry(now->acl, ace))
+			return fail(call, -DER_EXIST,
+				    "the owner %s has made an entry for that user or group, which "
+				    "jobs may need; use it and leave it in place, or name "
+				    "another user",
 				    now->user);
 		ace->dae_reserv = ACE_BY_ADMIN;
 	}
