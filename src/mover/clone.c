@@ -23,6 +23,7 @@
 #include "mover/objects.h"
 #include "mover/side.h"
 #include "toolkit/target/snap_advice.h"
+#include "toolkit/target/create_advice.h"
 
 struct clone {
 	struct mover *mover;
@@ -171,6 +172,8 @@ container_create(struct clone *c)
 	if (rc != 0)
 		return ui_fail_der(c->ui, rc, "failed to read the properties of %s", c->src.text);
 	rc = daos_cont_create_with_label(t->poh, c->temp, all, NULL, NULL);
+	if (rc == -DER_BUSY)
+		return ui_fail(c->ui, rc, "failed to create %s: " CREATE_BUSY_ADVICE, c->dst.text);
 	c->dst.created = rc == 0;
 	if (rc == 0)
 		rc = daos_cont_open(t->poh, c->temp, DAOS_COO_RW, &t->coh, &t->cont_info, NULL);

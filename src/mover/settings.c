@@ -8,6 +8,7 @@
 #include "mover/side.h"
 #include "client/common/prop_desc.h"
 #include "proto/default_redundancy.h"
+#include "proto/mgmt_defs.h"
 #include "proto/undelete.h"
 
 /* The label, the owner and what depends on the pool or the objects stay behind. */
@@ -81,9 +82,11 @@ cont_label_set(daos_handle_t coh, const char *label)
 
 /* --- from a container --- */
 
+/* An administrator's entries stay behind, or they would outlast their removal from the source. */
 static int
 acl_get(struct daos_acl *acl, json_t *settings)
 {
+	struct daos_ace *ace = NULL;
 	json_t *entries;
 	char **texts;
 	size_t nr;
@@ -93,7 +96,9 @@ acl_get(struct daos_acl *acl, json_t *settings)
 		return rc;
 	entries = json_array();
 	for (size_t i = 0; i < nr; i++) {
-		json_array_append_new(entries, json_string(texts[i]));
+		ace = daos_acl_get_next_ace(acl, ace);
+		if (ace->dae_reserv != ACE_BY_ADMIN)
+			json_array_append_new(entries, json_string(texts[i]));
 		free(texts[i]);
 	}
 	free(texts);

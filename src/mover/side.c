@@ -27,6 +27,7 @@
 #include "client/lib/placement.h"
 #include "proto/default_redundancy.h"
 #include "client/object/whole/unnamed.h"
+#include "toolkit/target/create_advice.h"
 
 #define DIRECT_PREFIX "daos://"
 
@@ -576,6 +577,9 @@ side_create(struct ui *ui, struct side *s, const json_t *settings)
 	daos_prop_free(attr.da_props);
 	if (rc == 0 && label[0] != '\0')
 		rc = daos_der2errno(label_claim(t, label, &is_own));
+	if (rc == EBUSY && !s->is_remote)
+		return ui_fail(ui, -DER_BUSY,
+			       "%s: failed to create the container: " CREATE_BUSY_ADVICE, s->text);
 	if (rc != 0) {
 		ui_fail_errno(ui, rc, "%s: failed to create the container", s->text);
 		return ui->explain_pool(ui, rc == EPERM && !s->is_remote ? -DER_NO_PERM : 0,

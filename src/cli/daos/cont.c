@@ -20,6 +20,7 @@
 #include "proto/ms_limits.h"
 #include "proto/snap_schedule.h"
 #include "proto/undelete.h"
+#include "toolkit/target/create_advice.h"
 
 int run_list_containers(struct cli *cli);
 
@@ -348,11 +349,7 @@ fail_unencrypted(struct cli *cli)
 static int
 fail_excluded(struct cli *cli)
 {
-	return cli_fail(
-	    cli, -DER_BUSY,
-	    "failed to create container: its rd_fac does not cover the pool's excluded "
-	    "ranks, whose data can still come back; give it a higher rd_fac, or ask the "
-	    "administrator to reintegrate them or to run 'dmg pool accept-loss'");
+	return cli_fail(cli, -DER_BUSY, "failed to create container: " CREATE_BUSY_ADVICE);
 }
 
 static int

@@ -30,6 +30,11 @@ administrator_helps() { # while the owner's mount stays
 	daos filesystem du daos://tank/thesis
 	daos filesystem restore --snap monday daos://tank/thesis/notes
 	[ "$(as_user stat -c '%U %s' "$m/notes")" = "$user1 8388608" ]
+	as_user daos container update-acl tank thesis -e "A::$user2@:rt"
+	as_user daos container clone --src daos://tank/thesis --dst daos://tank/cloned
+	as_user daos filesystem copy --src daos://tank/thesis --dst daos://tank/copied
+	[ "$(dmg container get-acl tank cloned | grep -o '^A::[^@]*' | xargs)" = "A::OWNER A::$user2" ]
+	dmg container get-acl tank copied | not grep root@:
 	start-dfuse.sh -m "$work/his" --pool tank --cont thesis
 	dmg container delete-acl tank thesis -p u:root@
 	not touch "$work/his/late"
@@ -58,6 +63,15 @@ new_owner_works() {
 	unmount "$m"
 	as_user dfuse -m "$m" --pool tank --cont left
 	[ "$(as_user stat -c %G "$m")" = "$(id -gn "$user1")" ]
+
+	# The manual's way to give her the files too.
+	dmg container update-acl tank left -e A::root@:rwt
+	start-dfuse.sh -m "$work/left" --pool tank --cont left
+	install -m 600 /etc/passwd "$work/left/private"
+	not as_user cat "$m/private"
+	chown -hR "$user1" "$work/left"
+	eventually as_user cat "$m/private"
+	unmount "$work/left"
 	unmount "$m"
 }
 

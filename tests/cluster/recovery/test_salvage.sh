@@ -118,6 +118,11 @@ create_while_excluded() { # a user cannot give up the data of others
 	dmg pool exclude shared --ranks="$rank" --force --wait
 	fails_with 'dmg pool accept-loss' as_user daos container create --type=POSIX shared scratch
 	fails_with 'dmg pool accept-loss' daos container create shared scratch
+	fails_with 'dmg pool accept-loss' daos filesystem copy --src "$small_tree" --dst daos://shared/scratch
+	dmg pool create --scm-size=16MiB --nvme-size=16MiB --ranks=$(((rank + 1) % 2)) aside
+	daos container create aside plain
+	fails_with 'dmg pool accept-loss' daos container clone --src daos://aside/plain --dst daos://shared/scratch
+	dmg pool destroy --recursive aside
 	fails_with "other users' data" as_user daos container set-prop shared early status:HEALTHY
 	as_user daos container create --type=POSIX --properties=rd_fac:1 shared covered
 	dmg system start --ranks="$rank"
