@@ -283,7 +283,7 @@ launch_options() {
 	cp "$prefix"/bin/{launch,clean}-dfuse.sh copies
 	sed -i 's/^dfuse_options=()/dfuse_options=(-o multi-user --enable-caching)/' copies/launch-dfuse.sh
 	env PATH=/usr/bin:/bin copies/launch-dfuse.sh "$pool:root"
-	grep -q "^dfuse $dir .*allow_other" /proc/mounts
+	grep -q "^dfuse:$pool/root $dir .*allow_other" /proc/mounts
 	env PATH=/usr/bin:/bin copies/clean-dfuse.sh "$pool:root"
 	[ -z "$(mounts_below "/tmp/$pool")" ]
 

@@ -116,11 +116,14 @@ kept_space_is_charged() {
 	for name in big next; do daos container create --type=POSIX small $name; done
 	write big 100
 	grep 'No space' said
+	daos container create-snap small big
+	eventually health_says 'largest containers: big ([0-9.]* MiB with 1 snapshot)'
 	daos container destroy small big
 	kept_are small '.[0].bytes > 4e7'
 	eventually health_says 'MiB in destroyed containers: big'
+	not health_says 'largest containers:.* big'
 	dmg pool resize small --nvme-size=160MiB
-	eventually not health_says 'destroyed containers'
+	eventually not health_says 'destroyed containers\|largest containers'
 	dmg pool set-quota small --user root --size 64MiB
 	dmg pool list-quotas small | grep '(destroyed)'
 	write next 40
