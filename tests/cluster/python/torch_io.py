@@ -5,6 +5,7 @@ import os
 import pathlib
 import pickle
 import random
+import re
 import resource
 import signal
 import subprocess
@@ -29,6 +30,10 @@ def decode(data):
 
 def labelled(data, path):
     return int(data), int(path.split("/")[-2])
+
+
+def status_mib(field):
+    return int(re.findall(rf"{field}:\s*(\d+)", pathlib.Path("/proc/self/status").read_text())[0]) / 1024
 
 
 class Case(unittest.TestCase):
@@ -204,7 +209,7 @@ class Checkpoints(Case):
             self.files.writer("f").write(b"new")
         self.assertEqual((os.listdir(self.mounted), opened(os.O_RDONLY).reader("f").read()), (["f"], b"old"))
 
-    def test_reader_keeps_its_version(self):
+    def test_reader_keeps_its_version_and_does_not_double_the_memory(self):
         tensors = [torch.full((16 * MIB,), 0.5), *(torch.full((25000,), float(nr)) for nr in range(600))]
         with self.files.writer("f") as file:
             torch.save(tensors, file)
@@ -212,11 +217,17 @@ class Checkpoints(Case):
         for change in (lambda: self.put("f", b"new"), (self.mounted / "f").unlink,
                        lambda: (self.mounted / "f").write_bytes(bytes(len(data)))):
             self.put("f", data)
+            pathlib.Path("/proc/self/clear_refs").write_text("5")
+            before = status_mib("VmRSS")
             stream = self.files.reader("f")
             change()
             loaded = torch.load(stream)
+            self.assertLess(status_mib("VmHWM") - before, 1.3 * len(data) / MIB)
             self.assertTrue(all(map(torch.equal, loaded, tensors)))
-            self.assertTrue(stream.getvalue() == data)
+            if (self.mounted / "f").exists() and (self.mounted / "f").stat().st_size == len(data):
+                self.assertRaisesRegex(OSError, "written into the file", stream.getvalue)
+            else:
+                self.assertTrue(stream.getvalue() == data)
 
     def test_reader_writes_no_local_file(self):
         """The servers may encrypt their storage, which no client can find out."""

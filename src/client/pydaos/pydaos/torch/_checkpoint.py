@@ -9,6 +9,7 @@ from typing import Any, BinaryIO
 from .._classes import class_id
 from .._mount import Mount, absolute
 from .._streams import CALL_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer
+from .._whole import SMALLEST_BYTES, WholeFile
 
 
 class Checkpoint:
@@ -48,9 +49,14 @@ class Checkpoint:
     def reader(self, file: str | os.PathLike[str], stream: BinaryIO | None = None) -> BinaryIO:
         """Read the whole file into `stream`, or into a new `io.BytesIO`, and return that stream rewound.
 
-        No later change of the file affects the stream. A new one is all in memory, so `torch.load()` needs half as much with `open()`.
+        For a file of 16 MiB or more, the new stream frees what `readinto()` has delivered, so `torch.load()` does not double the memory.
+        It keeps the file open, and fetches those bytes again if they are needed again. That works after the file was replaced or
+        removed, but raises ESTALE if somebody has written into it.
         """
-        with Reader(self._mount, self._path(file), self._options) as source:
+        source = Reader(self._mount, self._path(file), self._options)
+        if stream is None and source.size >= SMALLEST_BYTES:
+            return WholeFile(source)
+        with source:
             if stream is None:
                 return source.load()
             while piece := source.load(32 * MIB).getvalue():
