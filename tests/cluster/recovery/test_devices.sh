@@ -157,6 +157,7 @@ replaced_device() {
 	not cmp -s -n 198MiB -i 2MiB:0 "$new" /dev/zero
 }
 
+# shellcheck disable=SC2154 # make_device sets drive
 second_server_joins() { # second_server_joins PREFIX: of the first one. $drive is that of the second
 	local node
 	make_nodes srv1 srv2
