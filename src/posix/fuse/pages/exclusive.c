@@ -165,8 +165,8 @@ take_send_locked(struct node *n, struct page_io *load, struct deleg_range range,
 }
 
 /* A read-ahead would take the pages that other nodes are using. It therefore only asks, unless it
- * continues the last one, which shows that a program needs them all. The kernel follows its failure
- * with a load of the one page that a program needs. */
+ * continues the last one or is the first and begins the file, which shows that a program needs them
+ * all. The kernel follows its failure with a load of each page that a program needs. */
 int
 exclusive_take(struct node *n, struct page_io *load)
 {
@@ -176,7 +176,7 @@ exclusive_take(struct node *n, struct page_io *load)
 	int rc = 0;
 
 	node_lock(n);
-	is_stream = x->ahead_end != 0 && x->ahead_end == range.off;
+	is_stream = x->ahead_end == range.off;
 	if (only_asks)
 		x->ahead_end = range.end;
 	is_due = mapping_watch(n->opened)->may_be_exclusive ||
