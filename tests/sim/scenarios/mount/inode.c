@@ -8,7 +8,7 @@
 
 #include "internal.h"
 
-enum { AHEAD_PAGE_NR = 4, OPEN_NO_FLUSH = 1 << 5 };
+enum { AHEAD_PAGE_NR = 4, OPEN_NO_FLUSH = 1 << 5, PART_BYTES = 1 << 20, NO_APPEND = 0x20 };
 
 /* A task may still use a page that has left the cache, so none is freed. */
 struct page {
@@ -88,6 +88,12 @@ bool
 page_is_cached(uint32_t idx)
 {
 	return inode.pages[idx] != NULL && inode.pages[idx]->is_current;
+}
+
+bool
+page_is_being_written(uint32_t idx)
+{
+	return inode.is_writing[idx];
 }
 
 uint64_t
@@ -354,6 +360,7 @@ load_begin(const struct file *f, struct load *l)
 	for (uint32_t i = 0; i < l->nr; i++)
 		task_await_false(&inode.is_writing[l->pages[i]->idx]);
 	l->version = inode.last_version;
+	kernel.load_nr++;
 	return (struct fuse_read_in){.fh = f->fh,
 				     .offset = (uint64_t)l->pages[0]->idx * PAGE_BYTES,
 				     .size = l->nr * PAGE_BYTES,
@@ -452,6 +459,12 @@ file_is_direct(const struct file *f)
 	return (f->open_flags & FOPEN_DIRECT_IO) != 0;
 }
 
+static bool
+bypasses_cache(const struct file *f)
+{
+	return file_is_direct(f) || (f->flags & O_DIRECT) != 0;
+}
+
 /* From Linux 6.6 on, fuse_direct_io() first writes the dirty pages of its range. */
 static void
 direct_prepare(uint64_t off, size_t len)
@@ -470,14 +483,31 @@ sys_pread(struct file *f, void *buf, size_t len, off_t off)
 					.flags = f->flags};
 
 	syscall_enter(SYS_pread64, f, len, off);
-	if (!file_is_direct(f))
+	task_self()->args[1] = (uintptr_t)buf;
+	if (!bypasses_cache(f))
 		return syscall_leave(cached_read(f, buf, len, off));
-	direct_prepare(off, len);
+	if (file_is_direct(f))
+		direct_prepare(off, len);
+	else
+		range_write_back(off / PAGE_BYTES, pages_of(off + len), true);
 	return syscall_leave(
 	    request_call(FUSE_READ, kernel.node_id, &in, sizeof(in), NULL, 0, buf, len));
 }
 
+const char *
+sys_splice(struct file *f, uint32_t idx)
+{
+	struct page *p;
+
+	syscall_enter(SYS_splice, f, 0, 0);
+	CHECK(page_get(f, idx, &p) == 0 && p != NULL);
+	syscall_leave(0);
+	return p->data;
+}
+
 /* --- writes --- */
+
+static int size_change(const struct file *f, uint64_t size);
 
 static ssize_t
 write_send(const struct file *f, const char *data, size_t len, uint64_t off, uint32_t flags)
@@ -554,32 +584,64 @@ cached_write(const struct file *f, const char *data, size_t len, uint64_t off)
 static ssize_t
 direct_write(const struct file *f, const char *data, size_t len, uint64_t off)
 {
-	ssize_t rc;
+	ssize_t rc = -EFAULT;
+	size_t done = 0;
 
 	direct_prepare(off, len);
 	if (kernel.conf.release == LINUX_NEWEST)
 		pages_invalidate_range(off / PAGE_BYTES, pages_of(off + len));
-	rc = write_send(f, data, len, off, FUSE_WRITE_LOCKOWNER);
-	size_extend(rc > 0 ? off + rc : 0);
-	return rc;
+	while (data != NULL && done < len) {
+		if (done > 0)
+			preempt(AT_NEXT_PART);
+		rc = write_send(f, data + done, MIN(len - done, PART_BYTES), off + done,
+				FUSE_WRITE_LOCKOWNER);
+		done += MAX(rc, 0);
+		if (rc < PART_BYTES)
+			break;
+	}
+	size_extend(done > 0 ? off + done : 0);
+	if (done == 0 && (f->flags & O_DIRECT) != 0 && off + len > inode.size)
+		size_change(f, inode.size); /* fuse_do_truncate() */
+	return done > 0 ? (ssize_t)done : rc;
 }
 
-ssize_t
-sys_pwrite(struct file *f, const void *buf, size_t len, off_t off)
+static ssize_t
+write_call(long number, struct file *f, const void *buf, size_t len, off_t off)
 {
 	ssize_t rc;
 
-	syscall_enter(SYS_pwrite64, f, len, off);
+	syscall_enter(number, f, len, off);
+	task_self()->args[1] = (uintptr_t)buf;
+	task_self()->args[5] = number == SYS_pwritev2 ? NO_APPEND : 0;
 	lock(&inode.is_locked);
 	if (!file_is_direct(f) && !inode.lacks_capabilities) {
 		capabilities_ask();
 		inode.lacks_capabilities = true;
 	}
-	if ((f->flags & O_APPEND) != 0)
+	if ((f->flags & O_APPEND) != 0 && number != SYS_pwritev2)
 		off = (off_t)inode.size;
-	rc = (file_is_direct(f) ? direct_write : cached_write)(f, buf, len, off);
+	rc = (bypasses_cache(f) ? direct_write : cached_write)(f, buf, len, off);
 	unlock(&inode.is_locked);
 	return syscall_leave(rc);
+}
+
+ssize_t
+sys_pwrite(struct file *f, const void *buf, size_t len, off_t off)
+{
+	return write_call(SYS_pwrite64, f, buf, len, off);
+}
+
+ssize_t
+sys_write(struct file *f, const void *buf, size_t len, off_t off)
+{
+	f->position = off;
+	return write_call(SYS_write, f, buf, len, off);
+}
+
+ssize_t
+sys_pwrite_no_append(struct file *f, const void *buf, size_t len, off_t off)
+{
+	return write_call(SYS_pwritev2, f, buf, len, off);
 }
 
 /* --- mappings --- */
@@ -637,6 +699,17 @@ mapped_store(struct file *f, off_t off, char byte)
 		return -EFAULT;
 	p->data[off % PAGE_BYTES] = byte;
 	return 0;
+}
+
+char *
+mapped_pin(struct file *f, uint32_t idx)
+{
+	struct page *p = fault(f, idx, true);
+
+	CHECK(p != NULL);
+	kernel.pinned = p->data;
+	kernel.pinned_idx = idx;
+	return p->data;
 }
 
 static int
@@ -776,9 +849,9 @@ sys_fstat_size(struct file *f)
 	return syscall_leave(attrs_update(NULL, &size) ?: (off_t)size);
 }
 
-/* fuse_do_setattr() */
-int
-sys_ftruncate(struct file *f, off_t size)
+/* fuse_do_setattr(). The caller has the inode's lock. */
+static int
+size_change(const struct file *f, uint64_t size)
 {
 	const struct fuse_setattr_in in = {
 	    .valid = FATTR_SIZE | FATTR_FH | FATTR_LOCKOWNER, .fh = f->fh, .size = size};
@@ -786,9 +859,6 @@ sys_ftruncate(struct file *f, off_t size)
 	uint64_t old_size;
 	ssize_t rc;
 
-	syscall_enter(SYS_ftruncate, f, 0, 0);
-	capabilities_ask();
-	lock(&inode.is_locked);
 	inode.holds_writes_back = inode.is_size_unstable = true;
 	for (uint32_t idx = 0; idx < FILE_PAGE_NR; idx++)
 		task_await_false(&inode.is_writing[idx]);
@@ -804,13 +874,25 @@ sys_ftruncate(struct file *f, off_t size)
 		pages_invalidate_range(0, FILE_PAGE_NR);
 	}
 	inode.is_size_unstable = false;
+	return (int)MIN(rc, 0);
+}
+
+int
+sys_ftruncate(struct file *f, off_t size)
+{
+	int rc;
+
+	syscall_enter(SYS_ftruncate, f, 0, 0);
+	capabilities_ask();
+	lock(&inode.is_locked);
+	rc = size_change(f, size);
 	unlock(&inode.is_locked);
-	return (int)syscall_leave(MIN(rc, 0));
+	return (int)syscall_leave(rc);
 }
 
 /* fuse_file_flock() */
-int
-sys_flock(struct file *f, int operation)
+static int
+flock_send(uint64_t node_id, const struct file *f, int operation)
 {
 	const struct fuse_lk_in in = {.fh = f->fh,
 				      .owner = f->fh,
@@ -821,5 +903,47 @@ sys_flock(struct file *f, int operation)
 
 	syscall_enter(SYS_flock, f, 0, 0);
 	return (int)syscall_leave(
-	    request_call(FUSE_SETLKW, kernel.node_id, &in, sizeof(in), NULL, 0, NULL, 0));
+	    request_call(FUSE_SETLKW, node_id, &in, sizeof(in), NULL, 0, NULL, 0));
+}
+
+int
+sys_flock(struct file *f, int operation)
+{
+	return flock_send(kernel.node_id, f, operation);
+}
+
+int
+sys_flock_elsewhere(int operation)
+{
+	static struct file f = {.fd = DESCRIPTOR_NR};
+	static struct fuse_entry_out entry;
+	struct fuse_open_out out;
+
+	if (entry.nodeid == 0) {
+		CHECK(request_call(FUSE_LOOKUP, FUSE_ROOT_ID, "lock", sizeof("lock"), NULL, 0,
+				   &entry, sizeof(entry)) > 0);
+		CHECK(request_call(FUSE_OPEN, entry.nodeid, &(struct fuse_open_in){},
+				   sizeof(struct fuse_open_in), NULL, 0, &out, sizeof(out)) > 0);
+		f.fh = out.fh;
+	}
+	return flock_send(entry.nodeid, &f, operation);
+}
+
+int
+sys_rename(const char *from, const char *to)
+{
+	const struct fuse_rename_in in = {.newdir = FUSE_ROOT_ID};
+	char names[64];
+	const int len = snprintf(names, sizeof(names), "%s%c%s", from, 0, to);
+
+	syscall_enter(0, NULL, 0, 0);
+	return (int)syscall_leave(
+	    request_call(FUSE_RENAME, FUSE_ROOT_ID, &in, sizeof(in), names, len + 1, NULL, 0));
+}
+
+int
+sys_lookup(const char *name)
+{
+	syscall_enter(SYS_openat, NULL, 0, 0);
+	return (int)syscall_leave(inode_lookup(name));
 }

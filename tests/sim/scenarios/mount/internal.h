@@ -23,7 +23,7 @@ struct task {
 	bool (*wakes)(const void *arg);
 	const void *wakes_arg;
 	long syscall, ticks;
-	unsigned long args[3 + 1];
+	unsigned long args[6];
 	enum point hold;
 	bool is_held;
 	bool has_unsent_copy; /* no delay is drawn, which would find write_outlasts_its_page */
@@ -31,6 +31,7 @@ struct task {
 
 struct file {
 	int fd, flags;
+	off_t position;
 	uint64_t fh;
 	uint32_t open_flags;
 };
@@ -53,6 +54,11 @@ extern struct kernel {
 	struct request *requests;
 	struct file *files[DESCRIPTOR_NR]; /* all tasks of programs share them */
 	uint64_t node_id, ino;
+	uint32_t load_nr, notification_nr;
+	enum point trap;
+	struct task *trapped;
+	const char *pinned; /* the page that was pinned last, as /proc shows its mapping */
+	uint32_t pinned_idx;
 } kernel;
 
 /* --- tasks.c --- */

@@ -41,6 +41,8 @@ enum point : uint8_t {
 	AT_WRITE_COPIED, /* it has filled its pages, and has yet to send them */
 	AT_NOTIFICATION, /* before the kernel sees one */
 	AT_PAGE_DROP,    /* between two pages of an invalidation */
+	AT_NEXT_PART,    /* between two requests of a direct write */
+	AT_STAT_END,     /* a thread of dfuse has read the size that the kernel has cached */
 };
 
 struct file;
@@ -53,6 +55,9 @@ struct task *task_start(void (*fn)(void *arg), void *arg);
 bool task_has_ended(const struct task *t);
 /* Stop the task when it next comes to the point, until task_release(). It stays runnable. */
 void task_hold(struct task *t, enum point point);
+/* The same for the next thread of dfuse that comes there. The second returns it, or NULL. */
+void own_task_trap(enum point point);
+struct task *own_task_trapped(void);
 bool task_is_held(const struct task *t);
 void task_release(struct task *t);
 void task_sleep(uint64_t ns);
@@ -61,18 +66,36 @@ struct file *sys_open(int flags);
 int sys_close(struct file *f);
 bool file_is_direct(const struct file *f);
 ssize_t sys_pread(struct file *f, void *buf, size_t len, off_t off);
+/* With O_DIRECT, buf may be NULL for a bad pointer. */
 ssize_t sys_pwrite(struct file *f, const void *buf, size_t len, off_t off);
+/* write() after a seek to off, and pwritev2() with RWF_NOAPPEND. */
+ssize_t sys_write(struct file *f, const void *buf, size_t len, off_t off);
+ssize_t sys_pwrite_no_append(struct file *f, const void *buf, size_t len, off_t off);
+/* Returns the bytes of the cached page, to which a pipe now refers. */
+const char *sys_splice(struct file *f, uint32_t idx);
 off_t sys_lseek(struct file *f, off_t off, int whence);
 off_t sys_fstat_size(struct file *f);
 int sys_ftruncate(struct file *f, off_t size);
 int sys_flock(struct file *f, int operation);
+/* The same on the file "lock", which has no pages. */
+int sys_flock_elsewhere(int operation);
+int sys_rename(const char *from, const char *to);
+/* Look the name up again, as a walk of the path does. */
+int sys_lookup(const char *name);
 void sys_mmap(struct file *f);
 int sys_msync(struct file *f);
 /* These give -EFAULT for SIGBUS. */
 int mapped_load(struct file *f, off_t off);
 int mapped_store(struct file *f, off_t off, char byte);
+/* Pin a page for a transfer, which makes it dirty. Returns its bytes. */
+char *mapped_pin(struct file *f, uint32_t idx);
 
 bool page_is_cached(uint32_t idx);
+bool page_is_being_written(uint32_t idx);
+/* How many requests have loaded pages, and how many notifications have come. */
+uint32_t kernel_load_nr(void);
+uint32_t kernel_notification_nr(void);
+uint64_t kernel_now_ns(void);
 uint64_t kernel_size(void);
 
 #endif

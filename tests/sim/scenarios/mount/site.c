@@ -2,30 +2,40 @@
 #include "site.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "../delegation/host.h"
+#include "client/dfs/dfs_ext.h"
 
 enum { SETTLED_S = 20, SCENE_S = 600, POLL_NS = 100000 };
 
 struct other_call {
-	enum { WRITES, READS, TRUNCATES, MEASURES, TAKES } kind;
+	enum { WRITES, APPENDS, READS, TRUNCATES, MEASURES, INSPECTS, TAKES, MAPS } kind;
 	daos_off_t off;
 	d_iov_t iov;
 	daos_size_t result;
-	bool has_returned;
+	bool is_peers;
+	struct call call;
 };
 
 static struct site {
 	struct sc sc;
-	struct host mounter, other;
-	dfs_obj_t *file;
+	struct host mounter, other, peer;
+	dfs_obj_t *file, *peer_file;
+	struct dfs_watch peer_watch;
+	bool peer_stalls;
 	struct other_call *mail;
+	void (*order)(struct sc *sc); /* of site_call() */
+	struct call playing;
 	struct kernel_conf conf;
 	const struct scene *scene;
+	int argc;
+	char **argv;
+	const struct scene *const *lists;
 } site;
 
 /* dfuse calls this in the place of daos_init(), because its node has a client already. */
@@ -39,45 +49,56 @@ site_daos_init(void)
 
 /* --- the other node --- */
 
+static const char *
+file_name(void)
+{
+	return site.scene->file_bytes == SMALL_BYTES ? "s" : "f";
+}
+
 static int
 call_run(void *arg)
 {
 	struct other_call *c = arg;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &c->iov};
-	dfs_t *dfs = site.other.dfs;
+	dfs_t *dfs = c->is_peers ? site.peer.dfs : site.other.dfs;
+	struct dfs_known known;
 	struct dfs_take take;
+	dfs_obj_t *file;
 
+	if (c->is_peers && site.peer_file == NULL)
+		OK(dfs_open(dfs, NULL, file_name(), S_IFREG, O_RDWR, 0, 0, NULL, &site.peer_file));
+	file = c->is_peers ? site.peer_file : site.file;
 	switch (c->kind) {
 	case WRITES:
-		OK(dfs_write(dfs, site.file, &sgl, c->off, NULL));
+		OK(dfs_write(dfs, file, &sgl, c->off, NULL));
+		break;
+	case APPENDS:
+		OK(dfs_append(dfs, file, &sgl, &c->result));
 		break;
 	case READS:
-		OK(dfs_read(dfs, site.file, &sgl, c->off, &c->result, NULL));
+		OK(dfs_read(dfs, file, &sgl, c->off, &c->result, NULL));
 		break;
 	case TRUNCATES:
-		OK(dfs_punch(dfs, site.file, c->off, DFS_MAX_FSIZE));
+		OK(dfs_punch(dfs, file, c->off, DFS_MAX_FSIZE));
 		break;
 	case MEASURES:
-		OK(dfs_get_size(dfs, site.file, &c->result));
+		OK(dfs_get_size(dfs, file, &c->result));
+		break;
+	case INSPECTS:
+		OK(dfs_ostat(dfs, file, &(struct stat){}));
+		dfs_obj_known(file, &known);
+		c->result = (known.e.flags & E_SMALL) != 0;
+		break;
+	case MAPS:
+		site.peer_watch.needs_pages = true;
+		CHECK(dfs_watch_obtain(file, &site.peer_watch, false) &&
+		      dfs_watch_begin(file, &site.peer_watch, true));
 		break;
 	case TAKES:
-		OK(dfs_obj_take(site.file, (struct deleg_range){c->off, c->off + PAGE_BYTES}, false,
+		OK(dfs_obj_take(file, (struct deleg_range){c->off, c->off + PAGE_BYTES}, false,
 				&take));
 		c->result = take.extent.end != 0;
 		break;
-	}
-	c->has_returned = true;
-	return 0;
-}
-
-static int
-mail_serve(void *arg)
-{
-	OK(dfs_open(site.other.dfs, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &site.file));
-	while (dc_sleep(POLL_NS) == 0) {
-		if (site.mail != NULL)
-			SC_RC(dc_job_spawn(call_run, site.mail, NULL));
-		site.mail = NULL;
 	}
 	return 0;
 }
@@ -88,7 +109,7 @@ other_call(struct other_call *c)
 	while (site.mail != NULL)
 		task_sleep(POLL_NS);
 	site.mail = c;
-	while (!c->has_returned)
+	while (!c->call.done)
 		task_sleep(POLL_NS);
 	return c->result;
 }
@@ -97,6 +118,12 @@ void
 other_write(off_t off, const void *data, size_t len)
 {
 	other_call(&(struct other_call){WRITES, off, {(void *)data, len, len}});
+}
+
+off_t
+other_append(const void *data, size_t len)
+{
+	return (off_t)other_call(&(struct other_call){APPENDS, 0, {(void *)data, len, len}});
 }
 
 size_t
@@ -118,26 +145,59 @@ other_size(void)
 }
 
 bool
+other_finds_small_file(void)
+{
+	return other_call(&(struct other_call){INSPECTS});
+}
+
+bool
 other_take(uint32_t idx)
 {
 	return other_call(&(struct other_call){TAKES, (daos_off_t)idx * PAGE_BYTES});
 }
 
-static int
-file_create(void *arg)
-{
-	const size_t bytes = site.scene->file_bytes;
-	struct other_call c = {WRITES, 0, {malloc(bytes), bytes, bytes}};
+/* --- the peer --- */
 
-	CHECK(c.iov.iov_buf != NULL);
-	memset(c.iov.iov_buf, FILL, bytes);
-	OK(dfs_open(site.other.dfs, NULL, "f", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
-		    &site.file));
-	call_run(&c);
-	return dfs_release(site.file);
+void
+peer_write_untold(off_t off, const void *data, size_t len)
+{
+	other_call(&(struct other_call){WRITES, off, {(void *)data, len, len}, .is_peers = true});
+}
+
+void
+peer_map(void)
+{
+	other_call(&(struct other_call){MAPS, .is_peers = true});
+}
+
+void
+peer_stall(bool stalls)
+{
+	site.peer_stalls = stalls;
+}
+
+static bool
+peer_hear(struct host *h, daos_obj_id_t file, struct deleg_range range, uint64_t number)
+{
+	while (site.peer_stalls)
+		dc_sleep(SC_MS);
+	return false;
+}
+
+static void
+peer_watch_ended(struct host *h, struct dfs_watch *watch, bool is_changing)
+{
 }
 
 /* --- scenes --- */
+
+void
+site_call(void (*fn)(struct sc *sc))
+{
+	site.order = fn;
+	while (site.order != NULL)
+		task_sleep(SC_MS);
+}
 
 static void
 scene_task(void *arg)
@@ -150,40 +210,56 @@ scene_job(void *arg)
 {
 	const struct task *t;
 
-	kernel_mount(&site.conf, "f");
+	kernel_mount(&site.conf, file_name());
 	t = task_start(scene_task, NULL);
 	while (!task_has_ended(t))
 		dc_sleep(10 * SC_MS);
 	return 0;
 }
 
-/* A target that has just started grants no delegation. */
-static void
-scene_play(uint64_t seed)
+static int
+file_open(void *arg)
 {
-	const struct sc_conf conf = {
-	    .seed = seed, .engine_nr = 3, .target_nr = 1, .client_nr = 1, .node_lease_s = 300};
-	dfs_attr_t attr = {.da_dir_oclass_id = OC_S1, .da_file_oclass_id = OC_S1};
-	struct call mail = {.fn = mail_serve}, scene = {.fn = scene_job};
-
-	site.conf = (struct kernel_conf){.release = seed % RELEASE_NR,
-					 .sight = seed / RELEASE_NR % SIGHT_NR,
-					 .seed = seed,
-					 .delay_percent = site.scene->delay_percent};
-	sc_open_tank(&site.sc, &conf, 64ULL << 20, 128ULL << 20);
-	host_open(&site.other, &site.sc, 0, &attr);
-	dfs_serve(site.other.dfs);
-	OK(host_run(&site.other, file_create, NULL));
-	host_open(&site.mounter, &site.sc, 1, NULL);
-	sim_run_for(site.sc.sim, SETTLED_S * SC_SEC);
-	host_spawn(&site.other, &mail);
-	host_spawn(&site.mounter, &scene);
-	OK(host_await(&site.mounter, &scene, SCENE_S));
+	return dfs_open(site.other.dfs, NULL, file_name(), S_IFREG, O_RDWR, 0, 0, NULL, &site.file);
 }
 
-/* dfuse has one mount for the life of its process. */
+static bool
+needs_harness(void *arg)
+{
+	return site.playing.done || site.mail != NULL || site.order != NULL;
+}
+
 static void
-scene_fork(uint64_t seed)
+scene_play(void)
+{
+	const uint64_t until_ns = sim_now_ns(site.sc.sim) + SCENE_S * SC_SEC;
+	char hint[200];
+
+	snprintf(hint, sizeof(hint), "replay: SIM_SEED=%#" PRIx64 " %s %s", site.conf.seed,
+		 site.argv[0], site.scene->name);
+	sc_fail_hint(hint);
+	site.conf.delay_percent = site.scene->delay_percent;
+	OK(host_run(&site.other, file_open, NULL));
+	site.playing.fn = scene_job;
+	host_spawn(&site.mounter, &site.playing);
+	while (!site.playing.done) {
+		struct other_call *c;
+
+		OK(sim_run_until(site.sc.sim, needs_harness, NULL, until_ns));
+		if ((c = site.mail) != NULL) {
+			site.mail = NULL;
+			c->call = (struct call){.fn = call_run, .arg = c};
+			host_spawn(c->is_peers ? &site.peer : &site.other, &c->call);
+		}
+		if (site.order != NULL)
+			site.order(&site.sc);
+		site.order = NULL;
+	}
+}
+
+/* The child has said what is wrong. */
+static void
+in_child(void (*fn)(void))
 {
 	int status;
 	pid_t pid;
@@ -191,36 +267,103 @@ scene_fork(uint64_t seed)
 	fflush(NULL);
 	pid = fork();
 	if (pid == 0) {
-		scene_play(seed);
+		fn();
 		fflush(NULL);
 		_exit(0);
 	}
-	CHECK(pid > 0 && waitpid(pid, &status, 0) == pid && status == 0);
+	CHECK(pid > 0 && waitpid(pid, &status, 0) == pid);
+	if (WIFSIGNALED(status))
+		fprintf(stderr, "sim: %s, seed %#" PRIx64 ": %s\n",
+			site.scene != NULL ? site.scene->name : "start", site.conf.seed,
+			strsignal(WTERMSIG(status)));
+	if (status != 0)
+		_exit(1);
+}
+
+static bool
+is_chosen(const struct scene *scene)
+{
+	for (int i = 1; i < site.argc; i++)
+		if (strcmp(scene->name, site.argv[i]) == 0)
+			return true;
+	return site.argc == 1 && !scene->is_known_to_fail;
 }
 
 static void
-scene_run(const char *program, const struct scene *scene)
+file_create(const char *name, size_t bytes)
 {
-	char command[160];
+	struct other_call c = {WRITES, 0, {malloc(bytes), bytes, bytes}};
 
-	site.scene = scene;
-	snprintf(command, sizeof(command), "%s %s", program, scene->name);
-	sc_run_seeds(command, (uint64_t)RELEASE_NR * SIGHT_NR, scene_fork);
-	printf("sim: scene %s\n", scene->name);
+	CHECK(c.iov.iov_buf != NULL);
+	memset(c.iov.iov_buf, FILL, bytes);
+	OK(dfs_open(site.other.dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
+		    &site.file));
+	call_run(&c);
+	OK(dfs_release(site.file));
+	free(c.iov.iov_buf);
+}
+
+static int
+files_create(void *arg)
+{
+	file_create("f", ARRAY_BYTES);
+	file_create("s", SMALL_BYTES);
+	file_create("lock", 1);
+	return 0;
+}
+
+/* Starting the system costs more than most scenes do, so each gets a copy of it. It needs a process
+ * anyway, because dfuse has one mount for life. A target that has just started grants no
+ * delegation. */
+static void
+site_play(void)
+{
+	const struct sc_conf conf = {.seed = site.conf.seed,
+				     .engine_nr = 3,
+				     .target_nr = 1,
+				     .client_nr = 1,
+				     .node_lease_s = 300};
+	dfs_attr_t attr = {.da_dir_oclass_id = OC_S1, .da_file_oclass_id = OC_S1};
+
+	sc_open_tank(&site.sc, &conf, 64ULL << 20, 128ULL << 20);
+	host_open(&site.other, &site.sc, 0, &attr);
+	dfs_serve(site.other.dfs);
+	OK(host_run(&site.other, files_create, NULL));
+	site.peer = (struct host){.pages_changed = peer_hear, .watch_ended = peer_watch_ended};
+	host_open(&site.peer, &site.sc, 2, NULL);
+	dfs_serve(site.peer.dfs);
+	host_delegate(&site.peer, HOST_CACHES);
+	host_open(&site.mounter, &site.sc, 1, NULL);
+	sim_run_for(site.sc.sim, SETTLED_S * SC_SEC);
+	for (const struct scene *const *list = site.lists; *list != NULL; list++)
+		for (site.scene = *list; site.scene->name != NULL; site.scene++)
+			if (is_chosen(site.scene))
+				in_child(scene_play);
+}
+
+static void
+seed_play(uint64_t seed)
+{
+	site.conf = (struct kernel_conf){
+	    .release = seed % RELEASE_NR, .sight = seed / RELEASE_NR % SIGHT_NR, .seed = seed};
+	in_child(site_play);
 }
 
 void
-scenes_run(int argc, char **argv, const struct scene *scenes)
+scenes_run(int argc, char **argv, const struct scene *const *lists)
 {
-	for (const struct scene *scene = scenes; argc == 1 && scene->name != NULL; scene++)
-		if (!scene->is_known_to_fail)
-			scene_run(argv[0], scene);
-	for (int i = 1; i < argc; i++) {
-		const struct scene *scene = scenes;
+	int chosen_nr = 0;
 
-		while (scene->name != NULL && strcmp(scene->name, argv[i]) != 0)
-			scene++;
-		CHECK(scene->name != NULL);
-		scene_run(argv[0], scene);
+	site.argc = argc;
+	site.argv = argv;
+	site.lists = lists;
+	for (const struct scene *const *list = lists; *list != NULL; list++)
+		for (const struct scene *scene = *list; scene->name != NULL; scene++)
+			chosen_nr += is_chosen(scene);
+	if (argc > 1 && chosen_nr != argc - 1) {
+		fprintf(stderr, "%s: each argument must name another scene\n", argv[0]);
+		exit(2);
 	}
+	sc_run_seeds(argv[0], (uint64_t)RELEASE_NR * SIGHT_NR, seed_play);
+	printf("sim: %d scenes\n", chosen_nr);
 }

@@ -1,4 +1,6 @@
-/* A system with two client nodes. One has dfuse on the scripted kernel, and the other uses libdfs.
+/*
+ * A system with three client nodes. One has dfuse on the scripted kernel, and the other node uses
+ * libdfs as a program does. The *peer* uses it as a mount does.
  */
 #ifndef SIM_MOUNT_SITE_H
 #define SIM_MOUNT_SITE_H
@@ -11,25 +13,48 @@ void sc_fail(const char *file, int line, const char *what) __attribute__((noretu
 #define CHECK(condition) ((condition) ? (void)0 : sc_fail(__FILE__, __LINE__, #condition))
 
 enum { FILL = 'a' };
+constexpr off_t ARRAY_BYTES = 40 * PAGE_BYTES + 100;
+constexpr off_t SMALL_BYTES = 5000;
 
 struct scene {
 	const char *name;
 	void (*run)(const struct kernel_conf *conf); /* in a task */
-	size_t file_bytes;                           /* of FILL, which the file has at the start */
+	size_t file_bytes; /* of FILL: ARRAY_BYTES in the file "f", or SMALL_BYTES in "s" */
 	uint32_t delay_percent;
 	bool is_known_to_fail; /* it runs only if it is named */
 };
 
+#define SCENE(name)                                                                                \
+	{                                                                                          \
+#name, name, ARRAY_BYTES                                                           \
+	}
+#define SMALL_SCENE(name)                                                                          \
+	{                                                                                          \
+#name, name, SMALL_BYTES                                                           \
+	}
+
 /* Run the scenes that the arguments name, or all. Twelve seeds in a row cover each release with
- * each sight. The list ends with an empty scene. */
-void scenes_run(int argc, char **argv, const struct scene *scenes);
+ * each sight. Each list ends with an empty scene, and the lists end with NULL. */
+void scenes_run(int argc, char **argv, const struct scene *const *lists);
 
 /* In a task: make a call on the other node, and wait until it has returned. */
 void other_write(off_t off, const void *data, size_t len);
+off_t other_append(const void *data, size_t len);
 size_t other_read(off_t off, void *buf, size_t len);
 void other_truncate(off_t size);
 off_t other_size(void);
+bool other_finds_small_file(void);
 /* As a mount does before it loads the page. Returns whether that is exclusive. */
 bool other_take(uint32_t idx);
+
+/* Write as a mount does that dies before it can tell other nodes. */
+void peer_write_untold(off_t off, const void *data, size_t len);
+/* Get the page delegation. While the peer stalls, it follows no change, which holds up writers. */
+void peer_map(void);
+void peer_stall(bool stalls);
+
+/* In a task: run a function of the simulator's harness, and wait for it. */
+struct sc;
+void site_call(void (*fn)(struct sc *sc));
 
 #endif

@@ -138,6 +138,19 @@ task_hold(struct task *t, enum point point)
 	t->hold = point;
 }
 
+void
+own_task_trap(enum point point)
+{
+	kernel.trap = point;
+	kernel.trapped = NULL;
+}
+
+struct task *
+own_task_trapped(void)
+{
+	return kernel.trapped;
+}
+
 bool
 task_is_held(const struct task *t)
 {
@@ -158,6 +171,11 @@ preempt(enum point point)
 
 	if (t == NULL)
 		return;
+	if (t->is_own && kernel.trap == point) {
+		kernel.trap = AT_NO_POINT;
+		kernel.trapped = t;
+		t->hold = point;
+	}
 	while ((t->is_held = t->hold == point))
 		job_wait(&kernel, SECOND_NS);
 	if (!t->has_unsent_copy && draw(100) < kernel.conf.delay_percent)
@@ -170,7 +188,7 @@ syscall_enter(long number, const struct file *f, unsigned long len, unsigned lon
 	struct task *t = task_self();
 
 	t->syscall = number;
-	memcpy(t->args, (unsigned long[]){f != NULL ? f->fd : 0, 0, len, off}, sizeof(t->args));
+	memcpy(t->args, (unsigned long[6]){f != NULL ? f->fd : 0, 0, len, off}, sizeof(t->args));
 }
 
 long
@@ -259,6 +277,7 @@ notification_take(int code, const void *body)
 	const struct fuse_notify_store_out *store = body;
 
 	preempt(AT_NOTIFICATION);
+	kernel.notification_nr++;
 	if (code == FUSE_NOTIFY_INVAL_INODE && inval->ino == kernel.node_id)
 		inode_invalidate(inval->off, inval->len);
 	else if (code == FUSE_NOTIFY_STORE && store->nodeid == kernel.node_id)
@@ -299,6 +318,24 @@ uint64_t
 dfuse_now_ns(void)
 {
 	return dc_clock_ns(false);
+}
+
+uint64_t
+kernel_now_ns(void)
+{
+	return dfuse_now_ns();
+}
+
+uint32_t
+kernel_load_nr(void)
+{
+	return kernel.load_nr;
+}
+
+uint32_t
+kernel_notification_nr(void)
+{
+	return kernel.notification_nr;
 }
 
 /* --- dfuse's threads --- */
@@ -430,6 +467,8 @@ kernel_stat(const char *path, bool asks, struct path_status *ret_status)
 	if (!path_walk(path))
 		return false;
 	*ret_status = (struct path_status){MOUNT_DEVICE, kernel.ino, kernel_size()};
+	if (!asks)
+		preempt(AT_STAT_END);
 	return !asks || inode_getattr(NULL, &ret_status->size) == 0;
 }
 
@@ -492,7 +531,12 @@ proc_read(const char *path, char *text, size_t bytes, int *ret_err)
 		snprintf(text, bytes, "Tgid:\t%d\nPPid:\t0\nNSpid:\t%d\n", t->tid, t->tid);
 	else if (sscanf(name, "fdinfo/%d", &fd) == 1 && fd < DESCRIPTOR_NR &&
 		 kernel.files[fd] != NULL)
-		snprintf(text, bytes, "pos:\t0\nino:\t%lu\n", kernel.ino);
+		snprintf(text, bytes, "pos:\t%ld\nino:\t%lu\n", kernel.files[fd]->position,
+			 kernel.ino);
+	else if (strcmp(name, "maps") == 0 && kernel.pinned != NULL && kernel.conf.sight == TRACED)
+		snprintf(text, bytes, "%lx-%lx rw-s %x 0:%x %lu\n", (uintptr_t)kernel.pinned,
+			 (uintptr_t)kernel.pinned + PAGE_BYTES, kernel.pinned_idx * PAGE_BYTES,
+			 MOUNT_DEVICE, kernel.ino);
 	else if (strcmp(name, "syscall") != 0)
 		*ret_err = ENOENT;
 	else if (kernel.conf.sight != TRACED)
@@ -502,8 +546,8 @@ proc_read(const char *path, char *text, size_t bytes, int *ret_err)
 	else if (t->syscall <= 0)
 		snprintf(text, bytes, "-1 0x1 0x1\n");
 	else
-		snprintf(text, bytes, "%ld %#lx %#lx %#lx %#lx 0 0 0x1 0x1\n", t->syscall,
-			 t->args[0], t->args[1], t->args[2], t->args[3]);
+		snprintf(text, bytes, "%ld %#lx %#lx %#lx %#lx 0 %#lx 0x1 0x1\n", t->syscall,
+			 t->args[0], t->args[1], t->args[2], t->args[3], t->args[5]);
 	return *ret_err != ENOENT;
 }
 
@@ -544,7 +588,11 @@ proc_memory_read(pid_t tid, unsigned long address, void *buf, size_t bytes)
 bool
 proc_resident_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2])
 {
-	return false;
+	const char *from = (const char *)address; /* NOLINT(performance-no-int-to-ptr) */
+
+	memcpy(parts[0].iov_base, from, parts[0].iov_len);
+	memcpy(parts[1].iov_base, from + parts[0].iov_len, parts[1].iov_len);
+	return true;
 }
 
 uint64_t

@@ -8,69 +8,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "site.h"
-
-constexpr off_t PAGE = PAGE_BYTES;
-constexpr off_t ARRAY_BYTES = 40 * PAGE + 100;
-constexpr off_t SMALL_BYTES = 5000;
-constexpr size_t MOST_BYTES = FILE_PAGE_NR * PAGE;
-constexpr uint64_t MS = 1000000;
-
-static char filled[MOST_BYTES];
-
-static struct file *
-mapped(int flags)
-{
-	struct file *f = sys_open(flags);
-
-	sys_mmap(f);
-	return f;
-}
-
-static int
-other_byte(off_t off)
-{
-	uint8_t byte;
-
-	return other_read(off, &byte, 1) == 1 ? byte : -1;
-}
-
-static void
-task_join(const struct task *t)
-{
-	while (!task_has_ended(t))
-		task_sleep(MS);
-}
-
-/* Start a task, and wait until it stands at the point. */
-static struct task *
-task_start_held(void (*fn)(void *arg), void *arg, enum point point)
-{
-	struct task *t = task_start(fn, arg);
-
-	task_hold(t, point);
-	while (!task_is_held(t) && !task_has_ended(t))
-		task_sleep(MS);
-	return t;
-}
-
-/* Read the whole file, which must have no zeros. Only where dfuse cannot reach its mount may a
- * truncation interrupt that. */
-static ssize_t
-read_checked(const struct kernel_conf *conf, struct file *f)
-{
-	char *buf = malloc(MOST_BYTES);
-	ssize_t len = 0, got;
-
-	CHECK(buf != NULL);
-	while ((got = sys_pread(f, buf + len, MOST_BYTES - len, len)) != 0) {
-		CHECK(got > 0 || (got == -EINTR && conf->sight == PASSED));
-		len += MAX(got, 0);
-	}
-	CHECK(memchr(buf, 0, len) == NULL);
-	free(buf);
-	return len;
-}
+#include "steps.h"
 
 /* --- mappings --- */
 
@@ -322,12 +260,6 @@ truncation_ends_mapping(const struct kernel_conf *conf)
 	CHECK(mapped_load(f, 20 * PAGE + 50) <= 0 && mapped_load(f, 20 * PAGE + 9) == FILL);
 }
 
-static void
-fstat_run(void *f)
-{
-	sys_fstat_size(f);
-}
-
 /* An answer with the old size is applied after the truncation. */
 static void
 late_answer_keeps_no_size(const struct kernel_conf *conf)
@@ -369,13 +301,6 @@ static void
 write_beyond_run(void *f)
 {
 	CHECK(sys_pwrite(f, filled, 100, ARRAY_BYTES + 1000) == 100);
-}
-
-static void
-release_run(void *t)
-{
-	task_sleep(50 * MS);
-	task_release(t);
 }
 
 /* The writer clears the cache from the size that it has read on, where the other node has written
@@ -544,11 +469,6 @@ search_sizes(const struct kernel_conf *conf)
 		task_join(readers[i]);
 }
 
-#define SCENE(name)                                                                                \
-	{                                                                                          \
-#name, name, ARRAY_BYTES                                                           \
-	}
-
 int
 main(int argc, char **argv)
 {
@@ -582,6 +502,6 @@ main(int argc, char **argv)
 	    {}};
 
 	memset(filled, FILL, sizeof(filled));
-	scenes_run(argc, argv, scenes);
+	scenes_run(argc, argv, (const struct scene *const[]){scenes, NULL});
 	return 0;
 }
