@@ -8,7 +8,11 @@
 #include <string.h>
 
 #define DURATION_UNITS "smhdw"
-enum { DURATION_DAYS = 3, DURATION_COUNT_MAX = 999999, DURATION_WORDS_LEN = 48 };
+enum {
+	DURATION_DAYS = 3, /* the index of 'd' in DURATION_UNITS */
+	DURATION_COUNT_MAX = 999999,
+	DURATION_WORDS_LEN = 48,
+};
 
 static inline uint64_t
 duration_unit_s(size_t unit)
@@ -66,7 +70,8 @@ duration_words(double seconds, char words[DURATION_WORDS_LEN])
 	return words;
 }
 
-/* Prints it in the largest unit up to days that divides it. Returns what snprintf() returns. */
+/* Prints a duration as in "90m", in the largest unit up to days that divides it. Returns what
+ * snprintf() returns. */
 static inline int
 duration_print(uint64_t seconds, char *buf, size_t size)
 {

@@ -19,7 +19,8 @@
 #define mallinfo2 mallinfo /* its counts wrap at 2 GiB */
 #endif
 #if !__GLIBC_PREREQ(2, 34)
-int close_range(unsigned int first, unsigned int last, int flags); /* only for its type */
+/* The interception libraries need this function's type to wrap it. It is not there to call. */
+int close_range(unsigned int first, unsigned int last, int flags);
 #endif
 
 #ifndef SYS_pidfd_open
@@ -42,7 +43,8 @@ int close_range(unsigned int first, unsigned int last, int flags); /* only for i
 #define STATX_ATTR_MOUNT_ROOT 0x2000
 #endif
 
-/* The field stx_mnt_id of a struct statx. Before Linux 5.8 it is 0. */
+/* The field stx_mnt_id of a struct statx. Before Linux 5.8 it is 0. Old headers lack the field,
+ * which is the 64-bit word at index 18. */
 #ifdef STATX_MNT_ID
 #define STX_MNT_ID(stx) ((stx)->stx_mnt_id)
 #else

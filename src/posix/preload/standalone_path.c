@@ -1,7 +1,9 @@
 /*
- * Resolving paths without a mount. Nothing is cached, since no daemon would tell one process of
- * another's changes. Outside the container the walk only follows the path's text, so a symbolic
- * link out there does not lead in.
+ * Path resolution for standalone mode (standalone.h), in which the container appears at the path
+ * standalone_root although nothing is mounted there. The library resolves each path itself, one
+ * component at a time. Nothing is cached, since no daemon would tell one process of another's
+ * changes. Components outside the container are only compared as text, so a symbolic link from
+ * another file system into the container does not work.
  */
 #include <stdcountof.h>
 #include <string.h>
@@ -15,9 +17,10 @@ enum { CWD_RANDOM_LEN = 6 };
 /* --- the working directory --- */
 
 /*
- * The kernel cannot stand in the container. The process stands in a removed directory instead,
- * whose former path ends with the path in the container. Children inherit that, also across
- * exec(), and relative paths in calls that no wrapper sees lead nowhere.
+ * The kernel does not know the container's directories, so none can be the real working directory.
+ * For a chdir() to PATH, work_chdir() creates /tmp/.pil4dfs-cwd-XXXXXX/PATH, enters it and removes
+ * it. cwd_read() recovers PATH from /proc. Children inherit that directory, also across exec(). It
+ * is empty, so a call that the library does not intercept finds no file by a relative path.
  */
 static bool
 cwd_read(char path[PATH_MAX])
@@ -83,15 +86,16 @@ work_realpath(struct target *t, struct call *c)
 
 /* --- the walk --- */
 
-/* t->path is where the walk stands, "" for the machine's root; t->obj is that, once it is open. */
+/* The resolution of one path. t->path is the part resolved so far, or "" at the machine's root.
+ * Inside the container, t->obj is the open object at that path. */
 struct walk {
 	struct target *t;
-	bool follow;  /* a link in the last place */
-	bool of_name; /* as in struct call */
-	bool entered; /* the kernel could not follow the path as it is */
-	int link_nr;
+	bool follow;  /* follow a symbolic link in the last component */
+	bool of_name; /* the call creates or removes the last component */
+	bool entered; /* the walk has been inside the container, where the kernel cannot follow */
+	int link_nr;  /* symbolic links followed so far */
 	char rest[PATH_MAX];
-	const char *next;
+	const char *next; /* the unresolved part of the path, within rest */
 };
 
 static bool
@@ -115,7 +119,7 @@ target_close(struct target *t)
 	t->file = NULL;
 }
 
-/* Go on with start, which is a path, and then with what is left. */
+/* Insert the path `start` before the unresolved part. If it is absolute, restart at the root. */
 static int
 walk_splice(struct walk *w, const char *start)
 {
@@ -212,12 +216,15 @@ walk_up(struct walk *w)
 	return walk_splice(w, parent);
 }
 
+/* Must the symbolic link just found be followed? Yes if the call asks for it, or if more of the
+ * path remains. A trailing slash counts as more, unless the call creates or removes the name. */
 static bool
 walk_follows(const struct walk *w)
 {
 	return w->follow || w->next[w->of_name ? strspn(w->next, "/") : 0] != '\0';
 }
 
+/* Resolve the next component. */
 static int
 walk_step(struct walk *w)
 {
@@ -233,6 +240,7 @@ walk_step(struct walk *w)
 	memcpy(t->name, w->next, len);
 	t->name[len] = '\0';
 	w->next += len;
+	/* "." and ".." are not looked up, so check the search permission here. */
 	if (inside && len <= 2 && strspn(t->name, ".") == len &&
 	    (err = libdfs.dfs_permits(t->obj, X_OK, false)) != 0)
 		return err;
@@ -275,7 +283,7 @@ walk_from_file(struct walk *w, const struct file *f)
 	return 0;
 }
 
-/* Put the start of a relative path in front of it. */
+/* Make a relative path absolute, with the path that the kernel reports for dir_fd. */
 static int
 walk_from_kernel(struct walk *w, int dir_fd)
 {
@@ -306,7 +314,7 @@ file_of(int fd)
 }
 
 /* Skip a beginning such as /proc/self/fd/3 if it names a file of the container. The kernel would
- * follow it to the descriptor's memory file. */
+ * follow it to the memfd that stands in for the file (standalone.h). */
 static struct file *
 walk_past_descriptor(struct walk *w)
 {
@@ -395,6 +403,7 @@ target_find(struct call *c, struct target *t)
 		return TARGET_OUTSIDE;
 	if (err != 0 || is_inside(t->path))
 		return err;
+	/* The path has entered the container and left it again. Give the kernel the result. */
 	if (asprintf(&c->rewritten, "%s%s", t->path, t->wants_dir || !*t->path ? "/" : "") < 0) {
 		c->rewritten = NULL;
 		return ENOMEM;

@@ -41,6 +41,18 @@ obj_lock_encode(struct codec_wr *w, const struct obj_lock *m)
 	codec_wr_blob(w, m->data, m->data_len);
 }
 
+static bool
+request_is_valid(const struct obj_lock *m)
+{
+	const uint32_t record_nr = m->req.record_nr;
+
+	if (m->req.op >= LOCK_OP_NR || m->dkey.iov_len == 0 || record_nr > LOCK_RECORDS_MAX)
+		return false;
+	if (record_nr > LOCK_INLINE_MAX) /* the data describes a bulk transfer */
+		return true;
+	return m->data_len == record_nr * sizeof(struct lock_record);
+}
+
 int
 obj_lock_decode(const uint8_t *buf, size_t len, struct obj_lock *ret_m)
 {
@@ -61,10 +73,7 @@ obj_lock_decode(const uint8_t *buf, size_t len, struct obj_lock *ret_m)
 	req->waited_ms = codec_rd_u32(&rd);
 	req->record_nr = codec_rd_u32(&rd);
 	ret_m->data = codec_rd_blob(&rd, len, &ret_m->data_len);
-	if (req->op >= LOCK_OP_NR || ret_m->dkey.iov_len == 0 ||
-	    req->record_nr > LOCK_RECORDS_MAX ||
-	    (req->record_nr <= LOCK_INLINE_MAX &&
-	     ret_m->data_len != req->record_nr * sizeof(struct lock_record)))
+	if (!request_is_valid(ret_m))
 		codec_rd_fail(&rd);
 	return codec_rd_end(&rd) != 0 ? -DER_PROTO : 0;
 }

@@ -1,6 +1,9 @@
 /*
  * Reads and writes on a buffered mount. A file's writes gather until they fill a batch of whole
- * chunks, which the write that completes it sends in parallel.
+ * chunks. The write that fills the batch sends its chunks in parallel. Reads use the read-ahead.
+ *
+ * A unit is the smallest run of whole chunks that has at least 1 MiB, or UNIT_MAX_BYTES if a chunk
+ * is larger than that. A batch is a whole number of units. A direct call bypasses the buffers.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -16,17 +19,25 @@ enum {
 	UNIT_MAX_BYTES = WRITE_MAX_BYTES / 2,
 	BUFFER_MIN_BYTES = 4096,
 	RANGES_MAX = 4096,
-	RANGE_BYTES = 256, /* a range counts as so much data, which bounds the memory of ranges */
-	SHORT_TRIP_NS = 250000, /* a longer round trip always costs more than a copy */
+	RANGE_BYTES = 256,      /* buffer space charged per range, to bound the ranges' memory */
+	SHORT_TRIP_NS = 250000, /* with a longer round trip, buffering always pays */
 };
 
-/* A batch may or may not save large calls more time than its copy costs. A process therefore times
- * both ways for its reads and for its writes, and chooses one for the remaining stages. Batches
- * must save a quarter of the time, because they need more CPU time and the trial is short. */
+/*
+ * For large calls on a fast network, the copy into a buffer may cost more than batching saves. Each
+ * process therefore runs a trial, separately for reads and writes. It divides its large calls into
+ * stages of STAGE_CALL_NR calls, and starts over after STAGE_NR stages:
+ *
+ * - WARMING buffers the calls, without timing them.
+ * - TIMING_BATCHES buffers and times them.
+ * - TIMING_DIRECT makes them directly, and times them.
+ * - All later stages use the winner. Buffering wins only if it has saved a quarter of the time,
+ *   because it needs more CPU time and the trial is short.
+ */
 enum { WARMING, TIMING_BATCHES, TIMING_DIRECT, STAGE_NR = 64, STAGE_CALL_NR = 16 };
 static struct trial {
 	_Atomic uint32_t call_nr;
-	_Atomic int64_t direct_lead_ns;
+	_Atomic int64_t direct_lead_ns; /* above 0: direct calls win; see call_time() */
 } read_trial, write_trial;
 
 struct call {
@@ -53,12 +64,14 @@ batch_bytes(size_t unit)
 	return MAX(BATCH_BYTES / unit, 1) * unit;
 }
 
-/* The piece lies in one unit. EAGAIN: the lock was released. */
+/* Buffer a piece of a write, which must not cross the end of a unit. EAGAIN means that the file's
+ * lock was released to make room, and the caller must try again. */
 static int
 piece_put(struct buffered_file *f, dfs_obj_t *obj, const char *data, size_t size, off_t off,
 	  size_t unit)
 {
 	const size_t batch = batch_bytes(unit);
+	const bool ends_unit = (off + size) % unit == 0;
 	struct extents *x = &f->writes;
 	size_t cap = MAX(x->cap, BUFFER_MIN_BYTES);
 
@@ -74,11 +87,14 @@ piece_put(struct buffered_file *f, dfs_obj_t *obj, const char *data, size_t size
 		return EAGAIN;
 	if (!extents_resize(x, cap) || extents_add(x, data, size, off) != 0)
 		return ENOMEM;
-	if (x->bytes == size)
+	if (x->bytes == size) /* the buffer was empty */
 		buffered_note_dirty(f, obj);
-	return (off + size) % unit == 0 && x->bytes + unit > batch ? buffered_store(f) : 0;
+	if (ends_unit && x->bytes + unit > batch) /* no further unit would fit */
+		return buffered_store(f);
+	return 0;
 }
 
+/* Buffer a write. It is cut into pieces at the ends of its ranges, its iovecs and the units. */
 static int
 write_put(struct buffered_file *f, dfs_obj_t *obj, const daos_array_iod_t *iod,
 	  const d_sg_list_t *sgl, size_t unit)
@@ -104,7 +120,8 @@ write_put(struct buffered_file *f, dfs_obj_t *obj, const daos_array_iod_t *iod,
 	return f->err != 0 ? f->err : rc;
 }
 
-/* The size of a call. SIZE_MAX if it is wrong or unusual, so that the direct path judges it. */
+/* Return the size of a call, or SIZE_MAX if its arguments are invalid or too large to buffer. The
+ * direct path then handles the call and reports any error. */
 static size_t
 call_bytes(const daos_array_iod_t *iod, const d_sg_list_t *sgl)
 {
@@ -126,6 +143,8 @@ call_bytes(const daos_array_iod_t *iod, const d_sg_list_t *sgl)
 	return listed == bytes ? bytes : SIZE_MAX;
 }
 
+/* Try to serve a read from a small file's entry or from the read-ahead. Returns true if the read is
+ * finished, with any error in *ret_rc, and false if the caller must read directly. */
 static bool
 read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off_t off,
 	   daos_size_t *read_size, int *ret_rc)
@@ -153,7 +172,8 @@ read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off
 	return *ret_rc != 0;
 }
 
-/* Choose the call's way, and lock its file. Returns false if there is none, or with *ret_rc set. */
+/* Lock the call's file, and decide whether to buffer the call and whether to time it. Returns
+ * false, without the lock, if the object has no buffered file or if *ret_rc is an error. */
 static bool
 call_begin(struct call *c, dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 	   int *ret_rc)
@@ -173,15 +193,25 @@ call_begin(struct call *c, dfs_obj_t *obj, const daos_array_iod_t *iod, const d_
 	if (!c->may_buffer || c->bytes < UNIT_MIN_BYTES || dc_round_trip_ns() >= SHORT_TRIP_NS)
 		return true;
 	c->stage = t->call_nr++ / STAGE_CALL_NR % STAGE_NR;
-	if (c->stage == WARMING)
+	switch (c->stage) {
+	case WARMING:
 		t->direct_lead_ns = 0;
-	else if (c->stage <= TIMING_DIRECT)
+		break;
+	case TIMING_BATCHES:
 		c->began_ns = mono_ns();
-	c->may_buffer =
-	    c->stage < TIMING_DIRECT || (c->stage > TIMING_DIRECT && t->direct_lead_ns <= 0);
+		break;
+	case TIMING_DIRECT:
+		c->began_ns = mono_ns();
+		c->may_buffer = false;
+		break;
+	default:
+		c->may_buffer = t->direct_lead_ns <= 0;
+	}
 	return true;
 }
 
+/* Add a timed call to its trial. The sum is 4 * buffered time - 3 * direct time, which is positive
+ * unless buffering has saved a quarter of the time. */
 static void
 call_time(const struct call *c)
 {
@@ -205,7 +235,7 @@ buffered_read(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl, dao
 		  read_serve(c.file, obj, sgl->sg_iovs, iod->arr_rgs->rg_idx, read_size, ret_rc));
 	if (c.began_ns == 0)
 		return served;
-	if (!served)
+	if (!served) /* the direct read is made here, so that it can be timed */
 		*ret_rc =
 		    c.file->read(obj, &(dfs_iod_t){iod->arr_nr, iod->arr_rgs}, sgl, read_size);
 	call_time(&c);

@@ -6,6 +6,15 @@
  * the pool or lost their storage. For tx_adopt.c and for resyncs, the functions tell which members'
  * votes still count, whether a group is available or lost, and which target decides the transaction
  * if its coordinator is down.
+ *
+ * In struct tx_group, `words` are the group's entries in the list: target ids with flags. `bears`
+ * is the number of absent members that the group tolerates. Three terms come from the pool map
+ * (cluster/map/README.md):
+ *
+ * - A gap is an extra record of a target, which gives it another state in some of its groups. The
+ *   map lists the gaps after the targets.
+ * - A member is vacant if its target has left the layout and no other has replaced it.
+ * - A PARTIAL target has left the layout, except in the groups that cannot do without it.
  */
 #include "server/dtx/tx/tx_who.h"
 
@@ -14,20 +23,25 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 
-/* Return whether the target, or a gap of it, has left the layout and lost the storage that it had
- * at the attempt. */
+static bool
+has_left_without_storage(const struct map_target *t)
+{
+	return t->role != TGT_ROLE_IN && (t->copy & TGT_COPY_KEPT) == 0;
+}
+
+/* Return whether the target, or one of its gaps, has left the layout and lost the storage that it
+ * had at the attempt. */
 static bool
 was_emptied(const struct tx_group *g, uint32_t id)
 {
 	struct map_target t = pool_map_target_find(g->map, id);
-	bool yes = t.role != TGT_ROLE_IN && (t.copy & TGT_COPY_KEPT) == 0;
+	bool emptied = has_left_without_storage(&t);
 
 	for (uint32_t i = pool_map_target_nr(g->map); i < pool_map_record_nr(g->map); i++) {
 		t = pool_map_record(g->map, i);
-		yes |= t.id == id && t.role != TGT_ROLE_IN && (t.copy & TGT_COPY_KEPT) == 0 &&
-		       g->attempt_ver < t.gap;
+		emptied |= t.id == id && has_left_without_storage(&t) && g->attempt_ver < t.gap;
 	}
-	return yes;
+	return emptied;
 }
 
 /* Find the members that have lost their storage since the attempt. They count as down, because
@@ -52,7 +66,8 @@ emptied_find(struct tx_group *g)
 bool
 tx_group_next(struct tx_group *g, const void *who, uint32_t len)
 {
-	uint32_t ids[PLACE_SHARD_MAX] = {0}, word, left_nr = 0;
+	uint32_t ids[PLACE_SHARD_MAX] = {0}, word;
+	uint32_t departed_nr = 0; /* members whose targets have left the layout */
 
 	if (g->pos >= len / sizeof(uint32_t))
 		return false;
@@ -63,13 +78,14 @@ tx_group_next(struct tx_group *g, const void *who, uint32_t len)
 			g->bears = word & TX_WHO_VALUE;
 		} else if (g->nr < PLACE_SHARD_MAX) {
 			ids[g->nr] = word & TX_WHO_VALUE;
-			left_nr += pool_map_target_find(g->map, ids[g->nr]).role != TGT_ROLE_IN;
+			departed_nr += pool_map_target_find(g->map, ids[g->nr]).role != TGT_ROLE_IN;
 			g->words[g->nr++] = word;
 		}
 	}
-	if (g->bears == UINT32_MAX)
+	if (g->bears == UINT32_MAX) /* the list has no number, so one replica is enough */
 		g->bears = g->nr - 1;
-	pool_map_gaps_of(g->map, ids, g->nr, g->bears - MIN(g->bears, left_nr), g->gaps);
+	/* The departed members use up a part of the group's tolerance. */
+	pool_map_gaps_of(g->map, ids, g->nr, g->bears - MIN(g->bears, departed_nr), g->gaps);
 	emptied_find(g);
 	return true;
 }
@@ -86,23 +102,24 @@ tx_group_member(const struct tx_group *g, uint32_t i)
 	return t;
 }
 
-/* Return whether the target, or a gap of it, has left the layout and failed no later than
- * `other`. */
+/* Return whether the target, or one of its gaps, has left the layout and failed no later than
+ * `other`. fseq gives the order of failures. */
 static bool
 left_before(const struct pool_map *map, uint32_t id, const struct map_target *other)
 {
 	struct map_target t = pool_map_target_find(map, id);
-	bool yes = t.role != TGT_ROLE_IN && t.fseq <= other->fseq;
+	bool left = t.role != TGT_ROLE_IN && t.fseq <= other->fseq;
 
 	for (uint32_t i = pool_map_target_nr(map); i < pool_map_record_nr(map); i++) {
 		t = pool_map_record(map, i);
-		yes |= t.id == id && t.role != TGT_ROLE_IN && t.fseq <= other->fseq;
+		left |= t.id == id && t.role != TGT_ROLE_IN && t.fseq <= other->fseq;
 	}
-	return yes;
+	return left;
 }
 
-/* A vacant member counts as absent even if its target runs, because it cannot replace the PARTIAL
- * member that the group has kept. */
+/* A member is absent if it is not up to date. Also, if several members have left, the group keeps
+ * the last one to fail as PARTIAL, and the earlier ones are vacant. While that PARTIAL member is
+ * down, they are absent even if their targets run, because they cannot replace it. */
 static bool
 is_absent(const struct tx_group *g, uint32_t i)
 {
@@ -168,7 +185,8 @@ first_voter_of(const struct tx_group *g)
 	return PLACE_NONE;
 }
 
-/* The first group that is not lost decides. The coordinator's group is the first in the list. */
+/* The first group that is not lost decides. The coordinator's group is the first in the list. A
+ * group's only member decides even if it is down, because nobody else knows its vote. */
 uint32_t
 tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len, uint32_t attempt_ver)
 {

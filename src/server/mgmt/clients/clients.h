@@ -5,27 +5,35 @@
 #include "server/mgmt/leader/leader.h"
 
 /* --- lease.c ---------------------------------------------------------------------------------- */
-/* Leader's background: leases of client nodes expire, orphaned handles are closed. */
+/* A background coroutine. On the leader, it expires the leases of silent client nodes, and closes
+ * the handles that no node holds any more. */
 void co_fn ms_leases_watch(void *arg);
+
+/* What the leader knows about a client node. It is only in memory. */
 struct node_lease {
-	uuid_t node;                     /* first: uvec */
+	uuid_t node;                     /* must come first: it is the key in mgmt->leases */
 	int64_t silent_ms;               /* counted since the last renewal */
-	char machine[64];                /* "": not known */
+	char machine[64];                /* the host name; "": not known */
 	uint32_t key;                    /* the serial of its agent's key; 0: not known */
-	ProtobufCBinaryData ended_holds; /* its last report (proto/hold_report.h) */
+	ProtobufCBinaryData ended_holds; /* which processes have ended (proto/hold_report.h) */
 };
+
+/* Store a node's latest report in its ended_holds. */
 void ms_lease_report(struct mgmt *mgmt, const uuid_t node, const ProtobufCBinaryData *report);
-/* Word came from the agent of a node. machine: its name, or NULL; key counts only with a name. */
+/* Renew a node's lease. Unless machine is NULL, also store its host name and key. */
 void ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine, uint32_t key);
-/* guess, which may be NULL, is returned until the node has told this leader its name. */
+/* Return a node's host name. If this leader does not know it yet, return guess, or "name unknown"
+ * if guess is NULL. */
 const char *ms_node_machine(struct mgmt *mgmt, const struct st_node *node, const char *guess);
-/* How often agents are to renew. */
+/* Return the interval at which agents must renew their leases. */
 uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
-/* Commit a command that changes what a node holds. node may be empty; -DER_INVAL: it is no uuid. */
+/* Commit a command that changes which handles a node holds, and renew its lease. node must be a
+ * uuid or empty; otherwise the result is -DER_INVAL. */
 [[nodiscard]] int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd,
 					   const ProtobufCBinaryData *node);
+/* Free all leases in memory. The nodes keep their handles. */
 void ms_leases_forget(struct mgmt *mgmt);
-/* For how long the node of a session has been silent; UINT32_MAX for NULL. */
+/* Return for how many ms a session's node has been silent, or UINT32_MAX if session is NULL. */
 uint32_t ms_session_silence(struct mgmt *mgmt, const struct st_handle *session);
 const char *ms_session_machine(struct mgmt *mgmt, const struct st_handle *session);
 
@@ -38,20 +46,22 @@ int co_fn svc_session_renew(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_session_fence(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req);
 Mgmt__Revocation *ms_fence_msg(struct arena *a, const struct st_fence *fence);
-/* Leader's background: forget fences whose capabilities have expired, and old lapsed handles. */
+/* Periodic cleanup on the leader. It removes the fences whose capabilities have expired, and old
+ * records of handles that were closed because a lease expired. */
 void co_fn ms_ended_forget(struct mgmt *mgmt);
 
 /* --- capability.c ----------------------------------------------------------------------------- */
 struct capability;
-/* What engines need to know of the container, beside who may use it. */
+/* Copy the container properties that engines need, such as the checksum type, into cap. */
 void capability_conf(const struct st_cont *cont, struct capability *cap);
-/* A new capability of a container handle or a session. */
+/* Issue a capability for a container handle or a session. */
 int ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 		  ProtobufCBinaryData *ret);
 
 /* --- svc_rollback.c --------------------------------------------------------------------------- */
 int co_fn svc_cont_rollback(struct mgmt *mgmt, struct ms_req *req);
-/* End all sessions of the handle's container, as a rollback asks before and after its changes. */
+/* End all sessions of the handle's container. A client that rolls the container back requests this
+ * before and after it changes the data. */
 int co_fn ms_rollback_sessions_end(struct mgmt *mgmt, const struct st_handle *h);
 
 #endif

@@ -12,7 +12,7 @@
 
 enum { FINDINGS_MAX = 1024 }; /* of each severity; more are dropped */
 
-/* Start with zeros and an arena, which holds all of the memory. */
+/* Set the arena and zero the other fields. All memory comes from the arena. */
 struct findings {
 	struct arena *arena;
 	Health__Finding **list; /* the worst first, and otherwise in the order of arrival */
@@ -23,13 +23,13 @@ struct findings {
 /* Insert a finding in the order of severity. The strings are copied; they may be NULL. */
 void findings_add(struct findings *f, const Health__Finding *finding);
 
-/* Format a text. These texts live in the arena. Without memory they are "", and the list has
- * failed. */
+/* Format a text. These texts live in the arena. If memory runs out, they are "" and f->failed is
+ * set. */
 char *findings_text(struct findings *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 char *findings_vtext(struct findings *f, const char *fmt, va_list ap);
-/* "0-2,5" of ascending ranks. */
+/* Format ascending ranks as in "0-2,5". */
 char *findings_ranks(struct findings *f, const uint32_t *ranks, size_t nr);
-/* "Rank 1 ONE" or "Ranks 1-2 MANY". */
+/* Format "Rank 1 is down" or "Ranks 1-2 are down", if one is "is down" and many is "are down". */
 char *findings_of_ranks(struct findings *f, const uint32_t *ranks, size_t nr, const char *one,
 			const char *many);
 

@@ -2,7 +2,7 @@
  * Serves the request that sets or lists the rate limits of users and jobs, and the rebuild's share.
  * They are attributes of the system, so snapshots, backups and recoveries carry them:
  *
- * - daos.limit:USER:JOB is "BYTES REQUESTS", each for one second.
+ * - daos.limit:USER:JOB is "BYTES REQUESTS", both per second. 0 means no limit.
  * - daos.rebuild_share is "PERCENT".
  */
 #include <inttypes.h>
@@ -17,7 +17,7 @@
 
 #define LIMIT_ATTR   "daos.limit:"
 #define REBUILD_ATTR "daos.rebuild_share"
-enum { VALUE_LEN = 48 };
+enum { VALUE_LEN = 48, REBUILD_PCT_MAX = 99 };
 
 struct rate_limit *
 ms_limit_find(struct ms_limits *limits, uint64_t who)
@@ -28,7 +28,8 @@ ms_limit_find(struct ms_limits *limits, uint64_t who)
 	return NULL;
 }
 
-/* Add the limit that an attribute sets. An unchanged one keeps the state of its control. */
+/* Add the limit that an attribute sets. If `old` has the same limit, keep the state of the control
+ * loop that enforces it (rates.c). */
 static void
 attr_read(struct ms_limits *limits, struct ms_limits *old, const Mgmt__Attr *attr)
 {
@@ -40,7 +41,7 @@ attr_read(struct ms_limits *limits, struct ms_limits *old, const Mgmt__Attr *att
 		return;
 	memcpy(value, attr->value.data, attr->value.len);
 	if (strcmp(attr->name, REBUILD_ATTR) == 0)
-		limits->rebuild_pct = MIN(strtoul(value, NULL, 10), 99);
+		limits->rebuild_pct = MIN(strtoul(value, NULL, 10), REBUILD_PCT_MAX);
 	if (strncmp(attr->name, LIMIT_ATTR, strlen(LIMIT_ATTR)) != 0 ||
 	    limits->nr == RATE_LIMITS_MAX)
 		return;
@@ -143,7 +144,7 @@ change(struct mgmt *mgmt, struct ms_req *req, Share__LimitsRep *rep)
 	const Share__LimitsReq *msg = req->msg;
 	char value[VALUE_LEN];
 
-	if (msg->rebuild_pct > 99 || (msg->limit != NULL && msg->rebuild_pct != 0))
+	if (msg->rebuild_pct > REBUILD_PCT_MAX || (msg->limit != NULL && msg->rebuild_pct != 0))
 		return -DER_INVAL;
 	if (msg->limit != NULL)
 		return limit_set(mgmt, req, msg->limit, rep);

@@ -1,7 +1,8 @@
 /*
- * A survey asks every engine to check its storage and its links, whenever somebody asks for the
- * system's health or the leader may give up storage. Engines that have not finished are asked again
- * for a short time.
+ * A survey asks every engine to check its storage and its network links. The leader runs one when
+ * somebody asks for the system's health, and before decisions that rely on working devices, such as
+ * those of marks.c and rebuild.c. It polls engines that have not finished for up to
+ * SURVEY_AGAIN_MS, and keeps the answers in mgmt->survey.
  */
 #include <daos_errno.h>
 
@@ -13,10 +14,10 @@
 #include "server/mgmt/leader/leader.h"
 
 enum {
-	SURVEY_MS = 700,
+	SURVEY_MS = 700, /* the timeout of one request */
 	SURVEY_PAUSE_MS = 50,
-	SURVEY_AGAIN_MS = 2100, /* by then an engine calls a check overdue */
-	/* An engine that misses the survey is only slow if it has sent a heartbeat within this. */
+	SURVEY_AGAIN_MS = 2100, /* just above OVERDUE_MS of server/engine/checks.c */
+	/* A silent engine is asked again if it has sent a heartbeat this recently. */
 	SLOW_MS = 2 * HEARTBEAT_MS,
 };
 
@@ -38,6 +39,8 @@ ms_lacks_evidence(const struct ms_answer *answer)
 			   : answer->rc == -DER_TIMEDOUT || ms_is_passing(answer->rc);
 }
 
+/* Is it worth asking again? It is if the engine's checks are still running, or if a rank with a
+ * recent heartbeat has yet to answer this survey or the engine's network probe. */
 static bool
 is_pending(struct mgmt *mgmt, const struct ms_answer *answer)
 {
@@ -65,6 +68,7 @@ survey_again(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *answe
 		co_sleep_ns(SURVEY_PAUSE_MS * MS_NS);
 	(void)ms_fanout(mgmt, OPC_ENG_METRICS, &msg->base, &met__reply__descriptor, again, again_nr,
 			SURVEY_MS);
+	/* Swap the new answers in, so that the old ones are freed. Both are in rank order. */
 	for (uint32_t i = 0, k = 0; k < again_nr; i++) {
 		struct ms_answer old = answers[i];
 
@@ -120,10 +124,13 @@ survey_run(struct mgmt *mgmt, struct ms_survey *s)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; i < nr; i++)
 		answers[i].rank = mgmt->st->ranks[i]->rank;
-	msg.paged = msg.brief = msg.check = msg.await_check = true;
+	msg.paged = true;
+	msg.brief = true;       /* omit the statistics of operations */
+	msg.check = true;       /* start the checks */
+	msg.await_check = true; /* and wait a moment for their results */
 	(void)ms_fanout(mgmt, OPC_ENG_METRICS, &msg.base, &met__reply__descriptor, answers, nr,
 			SURVEY_MS);
-	msg.check = false;
+	msg.check = false; /* further requests only collect the results */
 	while (!mgmt->stopping && xs_now_fresh_ns(mgmt->xs) < until &&
 	       survey_again(mgmt, &msg, answers, nr))
 		;
@@ -144,7 +151,7 @@ ms_survey(struct mgmt *mgmt)
 	int rc = 0;
 
 	co_mutex_lock(&s->lock);
-	if (s->nr == before)
+	if (s->nr == before) /* otherwise use the survey that ended while we waited */
 		rc = survey_run(mgmt, s);
 	co_mutex_unlock(&s->lock);
 	return rc;
@@ -159,9 +166,11 @@ ms_device_doubted(struct mgmt *mgmt, uint32_t rank, uint32_t target)
 
 	if (s->answer_nr > 0)
 		a = bsearch(&rank, s->answers, s->answer_nr, sizeof(*a), compare_u32);
-	rep = a != NULL ? (const Met__Reply *)a->rep : NULL;
+	if (a == NULL) /* no survey has asked this rank */
+		return false;
+	rep = (const Met__Reply *)a->rep;
 	if (rep == NULL || !rep->serving || target >= rep->n_targets)
-		return a != NULL;
+		return true;
 	return rep->targets[target]->bulk_failed || rep->targets[target]->meta_failed ||
 	       rep->targets[target]->bulk_trouble == MET__TROUBLE__FAILS;
 }

@@ -33,6 +33,8 @@ runs(struct mgmt *mgmt, uint32_t rank)
 
 /* --- checks --- */
 
+/* Collect the ranks to remove in r->ranks. Refuse if one is unknown, or no running rank would
+ * remain. */
 static int
 check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
 {
@@ -174,13 +176,13 @@ remove_members(struct removal *r)
 
 /* While a rank is leaving, leader/members.c moves its replica of the service away. */
 static void
-set_leaving(struct removal *r, bool yes)
+set_leaving(struct removal *r, bool leaving)
 {
 	for (uint32_t i = 0; i < r->rank_nr; i++) {
-		struct beat *b = ms_beat(r->mgmt, r->ranks[i], yes);
+		struct beat *b = ms_beat(r->mgmt, r->ranks[i], leaving);
 
-		if (b != NULL && (yes || b->removal_nr > 0))
-			b->removal_nr += yes ? 1 : -1;
+		if (b != NULL && (leaving || b->removal_nr > 0))
+			b->removal_nr += leaving ? 1 : -1;
 	}
 }
 

@@ -2,7 +2,7 @@
  * Computes the sizes of a pool's two tiers, and how much of a rank's storage the pools take. The
  * handlers that create, grow or extend a pool check with it that the ranks have room. A pool
  * occupies a rank until the rank has released its space, or has confirmed the pool's destruction.
- * The size of a pool is that on each of its targets.
+ * A pool's size is given per target.
  */
 #include "server/mgmt/state/pools/pool_size.h"
 
@@ -15,10 +15,12 @@ enum { SIZE_UNIT = 1 << 20 };
 struct tiers
 tiers_split(uint64_t bytes, double scm_ratio)
 {
-	uint64_t scm = scm_ratio < 1 ? MIN((uint64_t)((double)bytes * scm_ratio), bytes) : bytes;
+	uint64_t scm = bytes;
 
-	if (scm_ratio < 1)
+	if (scm_ratio < 1) {
+		scm = MIN((uint64_t)((double)bytes * scm_ratio), bytes);
 		scm = MIN(scm, MS_SCM_MAX);
+	}
 	return (struct tiers){scm, bytes - scm};
 }
 
