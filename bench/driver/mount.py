@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from .mover import medians, rounds
+from .atimes import measure_atimes
 from .procs import MIB, Failed, call, rss_bytes
 from .system import System, wait_mounted
 from .table import Limit
@@ -128,10 +129,14 @@ class Mount:
         ours, base = medians(runs, "many", "few")
         self.bench.table.add(GROUP, f"list {10 * nr:,} names", ours, "op/s", Limit(f"{nr:,} names", base), None, 0.9 * base)
 
+    def atimes(self) -> None:
+        measure_atimes(self.bench, self.bench.system(), GROUP, "access times")
+
     def run(self) -> None:
         try:
             self.start()
-            for name, measure in ("trees", self.trees), ("replicas", self.replicas), ("streams", self.streams), ("listings", self.listings):
+            for name, measure in (("trees", self.trees), ("replicas", self.replicas), ("streams", self.streams), ("listings", self.listings),
+                                  ("access times", self.atimes)):
                 self.bench.attempt(GROUP, name, measure)
         finally:
             self.system.stop()

@@ -16,7 +16,7 @@ GROUPS = {
     "checkpoints": "large calls with the defaults of a site: rates, CPU time beside the floors of this processor, serial flushes and round trips",
     "ways": "what one file costs through each interface, beside the least and beside the best interface",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
-    "everyday": "tar, git, Python, du, grep and rm on a tree of software, on 4 ranks on the disk",
+    "programs": "real programs on a mount, under both libraries and with write-behind, beside a local directory",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
     "metadata": "mdtest through libdfs, libpil4dfs and the mount; each row has the requests of one call, to the servers and of FUSE",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",

@@ -63,10 +63,13 @@ class Ways:
     def __init__(self, bench: Any, system: System) -> None:
         self.bench, self.system = bench, system
 
-    def counts(self) -> tuple[float, ...]:
+    def metrics(self) -> str:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.system.telemetry_port, timeout=60)) as connection:
             connection.request("GET", "/metrics")
-            text = connection.getresponse().read().decode()
+            return connection.getresponse().read().decode()
+
+    def counts(self) -> tuple[float, ...]:
+        text = self.metrics()
         return tuple(sum(map(float, re.findall(rf"(?m)^{name}.* (\S+)$", text)))
                      for name in ('daos_engine_requests_total.*kind="client"', "daos_device_flushes_total"))
 

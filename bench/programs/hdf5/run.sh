@@ -1,0 +1,2 @@
+#!/bin/sh -e
+/usr/bin/python3 datasets.py
