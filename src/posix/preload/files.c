@@ -302,6 +302,13 @@ file_refresh(int fd)
 
 /* --- opening --- */
 
+bool
+file_opened(int fd, const struct il_object *answer)
+{
+	return use_run(&(struct use){
+	    .fd = fd, .opened = true, .answer = answer, .call = &(struct data_call){0}});
+}
+
 /* Only the kernel knows where the path leads, so every mount is told. */
 void
 opening_begin(struct opening *o, int flags)
@@ -348,10 +355,7 @@ opening_end(struct opening *o, int fd)
 		fd_table_set(fd, FD_UNKNOWN);
 		return;
 	}
-	if (use_run(&(struct use){.fd = fd,
-				  .opened = true,
-				  .answer = answered ? &answer : NULL,
-				  .call = &(struct data_call){0}}))
+	if (file_opened(fd, answered ? &answer : NULL))
 		count(COUNT_OPEN);
 }
 

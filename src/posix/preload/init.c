@@ -42,6 +42,6 @@ init(void)
 	on_exit(at_exit, NULL);
 	/* The standard streams may have been redirected into a container. */
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		file_run(fd, NULL, NULL);
+		file_opened(fd, NULL);
 	errno = saved_errno;
 }

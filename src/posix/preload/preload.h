@@ -208,6 +208,10 @@ bool file_disown(int fd);
 /* Refresh the kernel's cached size of fd, before the kernel reads by it. */
 void file_refresh(int fd);
 
+/* Take note of a descriptor that the process has opened or inherited. answer is that of dfuse to
+ * the open, or NULL. Returns whether the library has adopted it at once. */
+bool file_opened(int fd, const struct il_object *answer);
+
 /* An open() or fopen() in progress, as the mounts know of it. */
 enum { OPENING_MOUNT_NR = 4 };
 struct opening {
