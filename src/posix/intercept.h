@@ -55,6 +55,15 @@ enum {
 /* A request for a handle ends with il_shared.secret in this form. */
 #define IL_SECRET_FORMAT " %016" PRIx64
 
+/* In every directory, this name leads to an inode on which the kernel fails all calls, once it has
+ * asked for the attributes. No file can have so long a name. */
+#define IL_PLACEHOLDER_NAME                                                                        \
+	"a lazy descriptor of libpil4dfs (D_IL_LAZY_OPEN) "                                        \
+	"----------------------------------------------------------------------"                   \
+	"----------------------------------------------------------------------"                   \
+	"----------------------------------------------------------------------"
+static_assert(sizeof(IL_PLACEHOLDER_NAME) > NAME_MAX + 1);
+
 /* Requests by ioctl() on an open file. */
 #define IL_IOC_ADOPT  _IOR(0xA3, 1, struct il_object) /* the library does this handle's I/O */
 #define IL_IOC_DISOWN _IO(0xA3, 2)                    /* from now on the kernel does it */

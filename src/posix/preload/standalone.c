@@ -212,7 +212,7 @@ lazy_prepare(const struct call *c)
 {
 	if (c->work == work_stat || c->work == work_open || c->work == work_access ||
 	    c->work == work_make || c->work == work_readlink || c->work == work_realpath)
-		lazy_end(c->fd);
+		lazy_end_at(c->fd, c->path);
 	else
 		lazy_end_all();
 }

@@ -46,7 +46,7 @@ wrap_statx(int dir_fd, const char *path, int flags, unsigned int mask, struct st
 	int ret;
 
 	if ((mask & ~known) != 0)
-		lazy_end(dir_fd);
+		lazy_end_at(dir_fd, path);
 	if (((mask & ~known) != 0 && !standalone_configured()) || !stat_any(&c, &stx, &ret))
 		return kernel_statx(dir_fd, c.path, flags, mask, buf);
 	if (ret == 0 && !memory_writable(buf, sizeof(*buf)))

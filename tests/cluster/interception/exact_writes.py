@@ -102,6 +102,7 @@ def children():
     """With lazy descriptors, which begin after 64 calls."""
     libc = ctypes.CDLL(None)
     libc.popen.restype = ctypes.c_void_p
+    descriptors = os.open("/proc/self/fd", os.O_PATH)
 
     ways = [lambda fd: subprocess.run(["echo", "hello"], stdout=fd, check=True),
             lambda fd: os.system(f"bash -c 'echo hello >&{fd}'"),
@@ -109,7 +110,7 @@ def children():
     for n in range(100):
         fd = libc.open(f"{here}/out{n}".encode(), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)  # a child inherits it
         if n >= 91:
-            assert os.readlink(f"/proc/self/fd/{fd}").startswith("/proc"), "the descriptor is not lazy"
+            assert "lazy descriptor" in os.readlink(str(fd), dir_fd=descriptors), "the descriptor is not lazy"
             ways[n % 3](fd)
         os.close(fd)
     assert [open(f"{there}/out{n}").read() for n in range(91, 100)] == ["hello\n"] * 9

@@ -333,11 +333,11 @@ def lazy():
         os.lseek(fd, -1, os.SEEK_CUR)
 
     def is_placeholder(fd):
-        return os.readlink(f"/proc/self/fd/{fd}") == "/proc/self"
+        return "lazy descriptor" in plain(f"os.readlink('/proc/{os.getpid()}/fd/{fd}')")
 
     calls = [os.dup, child_writes, lambda fd: mmap.mmap(fd, 0), lambda fd: fcntl.flock(fd, fcntl.LOCK_UN), lambda fd: os.fchmod(fd, 0o600),
              lambda fd: os.pwrite(fd, b"far", 1 << 20), lambda _: os.unlink(path), lambda fd: ctypes.CDLL(None).fdopen(fd, b"r"),
-             lambda fd: ctypes.CDLL(None).dprintf(fd, b"")]
+             lambda fd: ctypes.CDLL(None).dprintf(fd, b""), lambda fd: os.readlink(f"/proc/self/fd/{fd}"), lambda fd: os.stat(f"/dev/fd/{fd}")]
     for i, call in enumerate(calls):
         path = f"{HERE}/{i}"
         fd = os.open(path, os.O_CREAT | os.O_RDWR, 0o644)
@@ -354,6 +354,24 @@ def lazy():
             os.write(fd, data)
             agree("moved")
         assert own(f"os.read({fd}, 1)") == -errno.EBADF and Path(f"{HERE}/moved").read_bytes() == b"a" + bytes(100000)
+    raw_calls_fail(os.open(f"{HERE}/raw", os.O_CREAT | os.O_RDWR, 0o644))
+
+
+def raw_calls_fail(fd):
+    """On a descriptor with O_PATH, the kernel would answer all but the last two."""
+    libc, out, empty_path, dont_sync = ctypes.CDLL(None), ctypes.create_string_buffer(4096), 0x1000, 0x4000
+    by_proc = b"/proc/self/fd/%d" % fd
+    calls = [((332, 291), fd, b"", empty_path, 0xfff, out), ((332, 291), fd, b"", empty_path | dont_sync, 0, out),  # statx
+             ((5, 80), fd, out), ((262, 79), fd, b"", out, empty_path), ((262, 79), -1, by_proc, out, 0),  # fstat, fstatat
+             ((138, 44), fd, out), ((267, 78), fd, b"", out, 4096), ((257, 56), -1, by_proc, os.O_RDONLY),  # fstatfs, readlinkat, openat
+             ((439, 439), fd, b"", os.R_OK, empty_path), ((260, 54), fd, b"", -1, -1, empty_path),  # faccessat2, fchownat
+             ((0, 63), fd, out, 1), ((8, 62), fd, 0, os.SEEK_END)]  # read, lseek
+    os.write(fd, b"ab")
+    for numbers, *args in calls:
+        assert libc.syscall(numbers[os.uname().machine == "aarch64"], *args) == -1, numbers
+    assert os.fstat(fd).st_size == 2 and os.pread(fd, 3, 0) == b"ab"
+    libc.syscall((3, 57)[os.uname().machine == "aarch64"], fd)  # close
+    assert os.open(HERE, os.O_PATH | os.O_NOFOLLOW) == fd and os.path.samestat(os.fstat(fd), os.stat(HERE))
 
 
 globals()[sys.argv[1]]()

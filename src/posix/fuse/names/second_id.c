@@ -13,6 +13,8 @@
  * Other lookups can come between the two of a rename, and make its target look like the last name
  * of a directory, or like a further link. Once either has had two names, the target of a known
  * rename therefore always gets a second id.
+ *
+ * The last second id stands for no file. It is the placeholder of the libraries' lazy descriptors.
  */
 #include "posix/fuse/names/second_id.h"
 
@@ -26,6 +28,7 @@
 
 enum { SLOT_NR = 4096 };
 #define SECOND_ID_BITS 0xffffffff00000000ULL
+#define PLACEHOLDER_ID UINT64_MAX
 
 /* A slot that is used again, or a takeover, only costs a further ESTALE. */
 static struct slot_of_id {
@@ -93,7 +96,7 @@ keeps_last_name(struct node *n)
 static void
 reply_second(fuse_req_t req, struct node *n, uint64_t hash)
 {
-	const uint32_t nr = second_nr++;
+	const uint32_t nr = second_nr++ % UINT32_MAX;
 	struct fuse_entry_param e = {.ino = SECOND_ID_BITS | nr};
 	struct slot_of_id *slot = &slots[nr % SLOT_NR];
 
@@ -176,6 +179,13 @@ second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node
 	return true;
 }
 
+void
+placeholder_lookup(fuse_req_t req)
+{
+	fuse_reply_entry(
+	    req, &(struct fuse_entry_param){.ino = PLACEHOLDER_ID, .attr.st_mode = S_IFREG});
+}
+
 /* Return the node with a reference, or NULL. */
 static struct node *
 first_get(struct dfuse *d, fuse_ino_t id)
@@ -215,7 +225,10 @@ second_id_getattr(fuse_req_t req, fuse_ino_t id)
 	struct node *n = first_get(dfuse_of(req), id);
 	struct stat st;
 
-	if (n != NULL && S_ISREG(n->mode) && dfs_ostat(n->vol->dfs, n->obj, &st) == 0) {
+	if (id == PLACEHOLDER_ID) {
+		/* The kernel marks an inode as bad when its type changes. */
+		fuse_reply_attr(req, &(struct stat){.st_mode = S_IFDIR}, 0);
+	} else if (n != NULL && S_ISREG(n->mode) && dfs_ostat(n->vol->dfs, n->obj, &st) == 0) {
 		node_stat_known(n, &st);
 		fuse_reply_attr(req, &st, 0);
 	} else {

@@ -12,5 +12,7 @@ void name_note_lost(const struct node *dir, const char *name);
 /* Return ESTALE for a request that names a second id, unless it is for second_id_getattr(). */
 int second_id_admit(struct dfuse *d, const struct fuse_in_header *in, bool *ret_is_second);
 void second_id_getattr(fuse_req_t req, fuse_ino_t id);
+/* Answer the lookup of IL_PLACEHOLDER_NAME. */
+void placeholder_lookup(fuse_req_t req);
 
 #endif

@@ -163,6 +163,8 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	moved_await(dfuse_of(req));
 	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
 		export_lookup(req, parent, name[1] != '\0');
+	} else if (strcmp(name, IL_PLACEHOLDER_NAME) == 0) {
+		placeholder_lookup(req);
 	} else if (strlen(name) > DFS_MAX_NAME) {
 		fuse_reply_err(req, ENAMETOOLONG);
 	} else if (parent == FUSE_ROOT_ID && is_too_early(dfuse_of(req))) {

@@ -1,9 +1,11 @@
 /*
  * D_IL_LAZY_OPEN: small files that the library opens through libdfs, as it does without a mount.
  *
- * The program gets a placeholder, on which the kernel fails every call with EBADF. The library
- * serves reads, writes, seeks and fstat(). Before any other call that it wraps, it opens the file
- * on the mount and puts that descriptor in the place.
+ * The program gets a placeholder. The library serves reads, writes, seeks and fstat(). Before any
+ * other call that it wraps, it opens the file on the mount and puts that descriptor in the place.
+ *
+ * The kernel must not answer a call that no wrapper sees. O_PATH makes most of them fail, but not
+ * those for attributes. The placeholder is therefore of an inode that the kernel has marked as bad.
  */
 #include <stdckdint.h>
 #include <string.h>
@@ -29,6 +31,8 @@ static struct {
 	struct lazy *_Atomic file;
 } table[FD_NR];
 static bool enabled;
+/* The hidden descriptor of which all placeholders are copies. A new one takes two FUSE requests. */
+static _Atomic int first_placeholder = -1;
 
 void
 lazy_init(void)
@@ -61,6 +65,54 @@ forget(int fd)
 		lazy_free(l);
 }
 
+/* --- placeholders --- */
+
+static bool
+is_placeholder(int fd)
+{
+	const int saved_errno = errno;
+	struct statx stx;
+	const bool is_bad =
+	    REAL(statx)(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &stx) != 0 && errno == EIO;
+
+	errno = saved_errno;
+	return is_bad;
+}
+
+static void
+first_placeholder_make(const struct name *n)
+{
+	char path[DIR_PATH_BYTES + sizeof(IL_PLACEHOLDER_NAME) + 1];
+	int fd, hidden = -1;
+
+	snprintf(path, sizeof(path), "%s/" IL_PLACEHOLDER_NAME, n->path[0] != '\0' ? n->path : ".");
+	fd = REAL(openat)(n->spot.fd, path, O_PATH | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	REAL(statx)(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_TYPE, &(struct statx){});
+	if (is_placeholder(fd))
+		hidden = hidden_dup(fd);
+	REAL(close)(fd);
+	if (hidden >= 0 && !atomic_compare_exchange_strong(&first_placeholder, &(int){-1}, hidden))
+		close(hidden);
+}
+
+/* Returns the lowest free descriptor, or -1. A raw call may have replaced the first one. */
+static int
+placeholder_open(const struct name *n, int flags)
+{
+	int fd;
+
+	if (first_placeholder < 0)
+		first_placeholder_make(n);
+	fd =
+	    REAL(fcntl)(first_placeholder, (flags & O_CLOEXEC) != 0 ? F_DUPFD_CLOEXEC : F_DUPFD, 0);
+	if (fd < 0 || is_placeholder(fd))
+		return fd;
+	REAL(close)(fd);
+	return -1;
+}
+
 /* --- calls on a descriptor --- */
 
 struct use {
@@ -82,7 +134,7 @@ use_guarded(void *arg)
 	struct use *u = arg;
 
 	pthread_mutex_lock(&table[u->fd].lock);
-	if (u->work == NULL || REAL(fcntl)(u->fd, F_GETFL) != (O_PATH | O_NOFOLLOW))
+	if (u->work == NULL || !is_placeholder(u->fd))
 		forget(u->fd);
 	u->served = u->work != NULL && table[u->fd].file != NULL && u->work(table[u->fd].file, u);
 	pthread_mutex_unlock(&table[u->fd].lock);
@@ -140,6 +192,15 @@ lazy_end_all(void)
 {
 	for (int fd = 0; enabled && fd < FD_NR; fd++)
 		lazy_end(fd);
+}
+
+/* /proc/self/fd/N and /dev/fd/N name a descriptor. */
+void
+lazy_end_at(int dir_fd, const char *path)
+{
+	if (enabled && path != NULL && memory_readable(path, 1) && strstr(path, "/fd/") != NULL)
+		lazy_end_all();
+	lazy_end(dir_fd);
 }
 
 void
@@ -361,6 +422,7 @@ static void
 forked(void)
 {
 	memset(table, 0, sizeof(table));
+	first_placeholder = -1;
 }
 
 /* This is later than libdfs has registered, so it runs before libdfs takes its locks. */
@@ -405,8 +467,8 @@ open_work(struct name *n, void *arg)
 		l = lazy_new(n, call);
 	if (l == NULL)
 		return PASS;
-	call->fd =
-	    REAL(openat)(AT_FDCWD, "/proc/self", O_PATH | O_NOFOLLOW | (l->flags & O_CLOEXEC));
+	pthread_once(&once, fork_register);
+	call->fd = placeholder_open(n, l->flags);
 	if (call->fd > STDERR_FILENO && call->fd < FD_NR)
 		err = (l->flags & O_CREAT) != 0
 			  ? change_make(&(struct change){.names = {n}, .run = create_run, .arg = l})
@@ -417,7 +479,6 @@ open_work(struct name *n, void *arg)
 		lazy_free(l);
 		return err;
 	}
-	pthread_once(&once, fork_register);
 	fd_table_set(call->fd, FD_UNKNOWN);
 	pthread_mutex_lock(&table[call->fd].lock);
 	forget(call->fd);

@@ -91,6 +91,8 @@ bool lazy_stat(int fd, const char *path, struct statx *ret_stx, int *ret);
 bool lazy_sync(int fd);
 /* Make all lazy descriptors the kernel's. */
 void lazy_end_all(void);
+/* The same for those that a call with this path may use. path may be NULL. */
+void lazy_end_at(int dir_fd, const char *path);
 
 /* --- stat.c --- */
 
