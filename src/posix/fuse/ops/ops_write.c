@@ -5,6 +5,7 @@
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/delay.h"
 #include "posix/fuse/ops/ops.h"
+#include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/page_io.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/parts.h"
@@ -214,23 +215,26 @@ call_begin(struct write_request *w, bool appends, int rc)
 
 /* The pages have the data already. The kernel may also have cleared them from its size on. */
 static int
-cached_write_begin(struct handle *h, const char *data, size_t size, off_t off)
+cached_write_begin(const struct write_request *w)
 {
+	struct handle *h = w->handle;
+	const off_t off = w->off;
 	const uint64_t most = h->node->size.most;
 	const off_t end = (off_t)MIN(most, (uint64_t)off);
 	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
 
-	if (rc == 0)
-		rc = cache_change_record(h, off, data, size);
-	return rc != 0 ? rc : zeroing_check_write(h->node, data, off, size);
+	if (w->io.is_reloaded)
+		originals_doubt(h->node, off, w->size);
+	else if (rc == 0)
+		rc = cache_change_record(h, off, w->data, w->size);
+	return rc != 0 ? rc : zeroing_check_write(h->node, w->data, off, w->size);
 }
 
 static int
 call_io_begin(struct write_request *w, int rc)
 {
 	rc = io_begin(w, w->is_cached ? PAGE_IO_CACHED : PAGE_IO_DIRECT, rc);
-	return rc == 0 && w->is_cached ? cached_write_begin(w->handle, w->data, w->size, w->off)
-				       : rc;
+	return rc == 0 && w->is_cached ? cached_write_begin(w) : rc;
 }
 
 /* Offer the data to write-behind. Returns whether the caller has to store it. */

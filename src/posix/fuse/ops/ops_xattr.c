@@ -126,6 +126,7 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 
 	if (strcmp(name, "security.capability") == 0) {
 		zeroing_note_writer(n);
+		reloads_note_writer(n);
 		write_event_note(n, CAPABILITIES_ASKED);
 	}
 	if (strncmp(name, IL_XATTR, strlen(IL_XATTR)) == 0) {

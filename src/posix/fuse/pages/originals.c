@@ -249,6 +249,19 @@ originals_put(struct node *n, off_t off, size_t size, const char *data, size_t l
 	return rc;
 }
 
+void
+originals_doubt(const struct node *n, off_t off, size_t len)
+{
+	pthread_mutex_lock(&all.lock);
+	for (uint64_t idx = off / getpagesize(); idx * getpagesize() < off + len; idx++) {
+		struct block *b = block_find_locked(node_id(n), idx / SAVED_PAGE_NR);
+
+		if (b != NULL)
+			b->saved->pages[idx % SAVED_PAGE_NR].generation = GENERATION_LACKS_WRITE;
+	}
+	pthread_mutex_unlock(&all.lock);
+}
+
 struct saved_page
 original_find(const struct node *n, off_t off)
 {

@@ -112,12 +112,14 @@ load_needs(const struct page_io *load, const struct page_io *write)
 static bool
 must_wait_locked(const struct opened *o, const struct page_io *pio)
 {
+	const bool may_be_undone = pio->kind == PAGE_IO_DIRECT || pio->is_reloaded;
+
 	for (struct list *pos = page_ios(o)->next; pos != &pio->link; pos = pos->next) {
 		const struct page_io *t = list_entry(pos, struct page_io, link);
 
 		if (t->tells)
 			continue;
-		if ((pio->kind == PAGE_IO_DIRECT && t->kind == PAGE_IO_WRITEBACK) ||
+		if ((may_be_undone && t->kind == PAGE_IO_WRITEBACK) ||
 		    (pio->kind == PAGE_IO_WRITEBACK && t->kind == PAGE_IO_DIRECT && !t->stored) ||
 		    (pio->kind == PAGE_IO_WRITEBACK && t->kind == PAGE_IO_CACHED) ||
 		    load_needs(pio, t))
@@ -157,6 +159,9 @@ page_io_begin(struct node *n, struct page_io *pio)
 	pio->recorded = pio->kind == PAGE_IO_LOAD && o->mapper_nr > 0;
 	if (pio->kind == PAGE_IO_LOAD && !pio->recorded)
 		n->unrecorded = true;
+	if (pio->kind == PAGE_IO_LOAD)
+		rc = reload_note_locked(n, pio);
+	pio->is_reloaded = pio->kind == PAGE_IO_CACHED && may_be_reloaded_locked(o, pio);
 	if (pio->kind == PAGE_IO_WRITEBACK) {
 		traffic->recent.written_back_ns = dfuse_now_ns();
 		d->mapping_ns = traffic->recent.written_back_ns;
@@ -318,6 +323,8 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	if (is_call && rc == 0 && has_shrunk_locked(o))
 		pio->setting =
 		    size_write_after_fall_locked(n, pio->kind == PAGE_IO_DIRECT, off + pio->size);
+	if (pio->kind == PAGE_IO_CACHED)
+		reloads_forget_locked(o);
 	if (is_call) {
 		size_write_end_locked(o);
 		traffic->recent.wrote_ns = dfuse_now_ns();

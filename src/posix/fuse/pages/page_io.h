@@ -14,7 +14,8 @@ enum page_io_kind {
 	PAGE_IO_DIRECT,
 	PAGE_IO_WRITEBACK,
 	/* A write through the cache. The kernel unlocks its pages before it sends it, so they can
-	 * be dropped and loaded again. Such a load must get the data of the write. */
+	 * be dropped and loaded again. A load therefore waits for the write, which drops the pages
+	 * of those that may have come before its request (reloads.c). */
 	PAGE_IO_CACHED,
 	PAGE_IO_LOAD,
 };
@@ -39,6 +40,7 @@ struct page_io {
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
 	_Atomic bool waits;   /* for something that may wait for another node (told.c) */
 	bool tells;           /* only for a write: it is stored, and waits for other nodes */
+	bool is_reloaded;     /* only for a write through the cache: its pages may lack it */
 	bool starved;         /* direct writes wait for it (lower.c) */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */
 	/* Only for a direct write: a bit for each of its pages that was loaded with its effect. */

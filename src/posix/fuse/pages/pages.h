@@ -116,6 +116,8 @@ bool size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns
 void size_notification_begin(struct node *n);
 void size_notification_end(struct node *n);
 bool is_notifying(const struct opened *o);
+/* May a notification or an answer with attributes have dropped pages since then? */
+bool may_have_dropped_since_locked(const struct opened *o, uint64_t ns);
 /* Call before a notification about its attributes. */
 void size_note_overtaken(struct opened *o);
 /* Call after a notification about a node has been sent. */
@@ -163,6 +165,17 @@ void zeroing_note_writer(struct node *n);
 /* Return EINTR if the kernel may have replaced the data of this write through its cache by
  * zeros. */
 int zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len);
+
+/* --- reloads.c --- */
+
+/* Call when a load begins. */
+int reload_note_locked(struct node *n, const struct page_io *load);
+/* Record that the caller asks for the file's capabilities. */
+void reloads_note_writer(struct node *n);
+/* May the cache have pages that lack the data of this write through it? */
+bool may_be_reloaded_locked(const struct opened *o, const struct page_io *write);
+/* Call before the answer to each such write. */
+void reloads_forget_locked(struct opened *o);
 
 /* --- lower.c --- */
 

@@ -44,6 +44,10 @@ struct sizing {
 	 * answered_ns. That time is UINT64_MAX if none has gone out, or one may have been
 	 * overtaken. */
 	uint64_t former_size, answered_ns;
+	/* The same for loads on a passed mount, until one of them has lowered it. A thread reads
+	 * the version of the attributes before it sends its request, so any answer may be ignored.
+	 */
+	uint64_t unproven_size;
 
 	/* Of the read that has last failed. A read within it is its second attempt. */
 	uint64_t refused_off, refused_end;
@@ -103,6 +107,8 @@ former_size_note_locked(struct node *n)
 
 	z->former_size = MAX(may_keep_former_size_locked(o) ? z->former_size : 0, n->size.most);
 	z->answered_ns = UINT64_MAX;
+	if (n->vol->d->device == 0 && n->size.most != SIZE_UNKNOWN)
+		z->unproven_size = MAX(z->unproven_size, n->size.most);
 }
 
 void
@@ -415,7 +421,7 @@ size_set(struct node *n, uint64_t size)
 	set_locked(&n->size, size);
 	n->size.least = least;
 	if (n->opened != NULL)
-		sizing_of(n->opened)->former_size = 0;
+		sizing_of(n->opened)->former_size = sizing_of(n->opened)->unproven_size = 0;
 	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
 	if (n->opened != NULL)
 		exclusive_note_truncated_locked(n->opened);
@@ -627,6 +633,14 @@ is_notifying(const struct opened *o)
 	return sizing_of(o)->drop_nr > 0;
 }
 
+bool
+may_have_dropped_since_locked(const struct opened *o, uint64_t ns)
+{
+	const struct sizing *z = sizing_of(o);
+
+	return z->drop_nr > 0 || z->notified_ns > ns || z->asker_ns + APPLY_MS * MS_NS > ns;
+}
+
 void
 size_note_notified(struct node *n)
 {
@@ -772,11 +786,14 @@ short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t e
 	if ((*unsure && !must_succeed) || is_cut_off_locked(h, load, end)) {
 		refusal_note_locked(o, load, found);
 		/* The answer before the next read() gets another chance to lower the size. */
-		h->node->size.too_large |= !h->direct && is_unchecked(h);
+		h->node->size.too_large |=
+		    !h->direct && is_unchecked(h) && end < h->node->size.most;
 		return EINTR;
 	}
-	if (!*unsure && z->drop_nr == 0)
+	if (!*unsure && z->drop_nr == 0) {
 		h->node->size.most = end;
+		z->unproven_size = 0;
+	}
 	return 0;
 }
 
@@ -818,6 +835,12 @@ calls_await_locked(struct node *n)
 	return rc;
 }
 
+static uint64_t
+largest_size_locked(const struct node *n)
+{
+	return MAX(n->size.most, sizing_of(n->opened)->unproven_size);
+}
+
 int
 size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
@@ -832,7 +855,7 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 
 	node_lock(n);
 	wrote_ns = recent_writes(o)->wrote_ns;
-	is_blind = n->vol->d->device == 0 && end < s->most;
+	is_blind = n->vol->d->device == 0 && end < largest_size_locked(n);
 	rc = is_blind ? calls_await_locked(n) : 0;
 	/* A setter may be waiting for a raise, and that for this page. */
 	if (rc == 0 && z->raise_nr == 0)
@@ -843,9 +866,9 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 		found = end < s->newest;
 		size_found_locked(n, end, asked_ns);
 	}
-	if (rc == 0 && (end < s->most || s->unchecked)) {
+	if (rc == 0 && (end < largest_size_locked(n) || s->unchecked)) {
 		rc = size_lower_for_load_locked(n, load, end, asked_ns);
-		too_large = s->most != SIZE_UNKNOWN ? end < s->most : found;
+		too_large = s->most != SIZE_UNKNOWN ? end < largest_size_locked(n) : found;
 		if (rc == EBUSY && may_be_truncating_locked(o))
 			rc = EAGAIN;
 		unsure = rc == EBUSY || (rc == ENOENT && found);

@@ -61,12 +61,15 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 	node_lock(n);
 	drops = write->kind == PAGE_IO_CACHED && first < last &&
 		written_pages_go_locked(n, (struct deleg_range){first, last});
-	write->tells = tells || drops;
+	write->tells = tells || drops || write->is_reloaded;
 	node_unlock(n);
 	if (!write->tells)
 		return 0;
 	job_wake(page_ios(n->opened));
-	rc = drops ? pages_drop_range(n, first, last) : 0;
+	if (write->is_reloaded)
+		rc = pages_drop_range(n, write->off, write->off + write->size);
+	else
+		rc = drops ? pages_drop_range(n, first, last) : 0;
 	return rc == 0 && tells
 		   ? dfs_obj_tell(n->obj, PAGES_WRITTEN, (struct deleg_range){at, at + write->size})
 		   : rc;

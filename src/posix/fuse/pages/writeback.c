@@ -291,6 +291,15 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 	node_unlock(n);
 }
 
+static bool
+may_lack_write(const struct node *n, off_t off, size_t len)
+{
+	for (size_t skip = 0; skip < len; skip += getpagesize())
+		if (original_find(n, off + (off_t)skip).generation == GENERATION_LACKS_WRITE)
+			return true;
+	return false;
+}
+
 /* A page with a conflict keeps its record, and nothing of it is stored. */
 static int
 changes_store(struct writeback *w, size_t len, bool *known)
@@ -315,10 +324,14 @@ changes_store(struct writeback *w, size_t len, bool *known)
 		rc = dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len);
 	/* The kernel does not send what lies beyond its size. */
 	memcpy(w->originals, w->pages, w->size);
-	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes)
+	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
+		struct node *n = w->handle->node;
+		const off_t off = w->off + (off_t)skip;
+
 		if (known[skip / page_bytes])
-			rc = originals_put(w->handle->node, w->off + (off_t)skip, page_bytes,
-					   w->originals + skip, page_bytes, 0);
+			rc = originals_put(n, off, page_bytes, w->originals + skip, page_bytes,
+					   may_lack_write(n, off, 1) ? GENERATION_LACKS_WRITE : 0);
+	}
 	return rc;
 }
 
@@ -378,6 +391,9 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	int rc = 0;
 
 	INVARIANT(off % getpagesize() == 0 && len <= size);
+	if (may_lack_write(n, off, len))
+		return h->holder.loss == LOST_NOTHING ? differences_store(h, data, size, len, off)
+						      : EIO;
 	if (!dfs_delay_write(n->obj, data, len, &(off_t){off}, false, &rc)) {
 		if (h->holder.loss != LOST_NOTHING)
 			return EIO;

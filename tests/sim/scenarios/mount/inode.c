@@ -547,7 +547,6 @@ cached_write_part(const struct file *f, const char *data, size_t len, uint64_t o
 	char *sent = malloc(done);
 
 	CHECK(sent != NULL);
-	task_self()->has_unsent_copy = true;
 	preempt(AT_WRITE_COPIED);
 	for (size_t i = 0; i < done; i++) /* the request has the pages themselves */
 		sent[i] = touched[(off + i) / PAGE_BYTES - off / PAGE_BYTES]

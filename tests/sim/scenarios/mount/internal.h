@@ -26,7 +26,6 @@ struct task {
 	unsigned long args[6];
 	enum point hold;
 	bool is_held;
-	bool has_unsent_copy; /* no delay is drawn, which would find write_outlasts_its_page */
 };
 
 struct file {

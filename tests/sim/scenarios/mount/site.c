@@ -286,7 +286,7 @@ is_chosen(const struct scene *scene)
 	for (int i = 1; i < site.argc; i++)
 		if (strcmp(scene->name, site.argv[i]) == 0)
 			return true;
-	return site.argc == 1 && !scene->is_known_to_fail;
+	return site.argc == 1;
 }
 
 static void

@@ -21,7 +21,6 @@ struct scene {
 	void (*run)(const struct kernel_conf *conf); /* in a task */
 	size_t file_bytes; /* of FILL: ARRAY_BYTES in the file "f", or SMALL_BYTES in "s" */
 	uint32_t delay_percent;
-	bool is_known_to_fail; /* it runs only if it is named */
 };
 
 #define SCENE(name)                                                                                \

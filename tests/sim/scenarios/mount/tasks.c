@@ -178,7 +178,7 @@ preempt(enum point point)
 	}
 	while ((t->is_held = t->hold == point))
 		job_wait(&kernel, SECOND_NS);
-	if (!t->has_unsent_copy && draw(100) < kernel.conf.delay_percent)
+	if (draw(100) < kernel.conf.delay_percent)
 		dc_sleep(1 + draw(draw(20) == 0 ? LONG_DELAY_NS : SHORT_DELAY_NS));
 }
 
@@ -238,7 +238,6 @@ request_call(uint32_t opcode, uint64_t node_id, const void *in, size_t in_bytes,
 
 	preempt(AT_REQUEST);
 	r = request_send(opcode, node_id, in, in_bytes, data, data_bytes, NULL, NULL);
-	task_self()->has_unsent_copy = false;
 	task_await(is_true, &r->is_answered);
 	preempt(AT_ANSWER);
 	rc = r->error != 0 ? r->error : (ssize_t)r->out_bytes;

@@ -236,6 +236,80 @@ write_outlasts_its_page(const struct kernel_conf *conf)
 	CHECK(mapped_load(f, 10) == 'w');
 }
 
+static void
+reloaded_page_undoes_no_write(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 10) == FILL);
+	writer = task_start_held(cached_write_run, f, AT_WRITE_COPIED);
+	other_write(20, "o", 1);
+	CHECK(mapped_store(f, 30, 's') == 0);
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 10) == 'w' && sys_msync(f) == 0);
+	CHECK(other_byte(10) == 'w' && other_byte(20) == 'o' && other_byte(30) == 's');
+}
+
+static void
+page_write_run(void *f)
+{
+	char page[PAGE];
+
+	memset(page, 'w', PAGE);
+	CHECK(sys_pwrite(f, page, PAGE, 20 * PAGE) == PAGE);
+}
+
+/* dfuse has never seen the page that is dropped. */
+static void
+write_outlasts_its_new_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	task_sleep(200 * MS);
+	writer = task_start_held(page_write_run, f, AT_WRITE_COPIED);
+	other_write(20 * PAGE, "o", 1);
+	CHECK(mapped_load(f, 20 * PAGE) > 0);
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 20 * PAGE + 1) == 'w');
+}
+
+/* Mapping a direct descriptor drops all pages, without a request. */
+static void
+write_outlasts_a_silent_drop(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR), *other = sys_open(O_RDWR | O_APPEND);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 10) == FILL);
+	task_sleep(200 * MS);
+	CHECK(sys_pwrite(f, "v", 1, 10) == 1);
+	writer = task_start_held(cached_write_run, f, AT_WRITE_COPIED);
+	sys_mmap(other);
+	CHECK(mapped_load(f, 10) > 0);
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 10) == 'w');
+}
+
+/* The drop for one write must not put the next one in doubt. */
+static void
+undisturbed_write_keeps_its_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_load(f, 10) == FILL && sys_pwrite(f, "u", 1, 10) == 1);
+	other_write(20, "o", 1);
+	CHECK(mapped_load(f, 20) == 'o');
+	task_sleep(200 * MS);
+	CHECK(sys_pwrite(f, "v", 1, 10) == 1 && mapped_load(f, 10) == 'v');
+	CHECK(sys_pwrite(f, "w", 1, 10) == 1 && (page_is_cached(0) || file_is_direct(f)));
+}
+
 /* --- sizes --- */
 
 static void
@@ -447,8 +521,6 @@ search_sizes(const struct kernel_conf *conf)
 {
 	struct task *readers[2];
 
-	if (conf->sight == PASSED && getenv("SIM_KNOWN_FAULTS") == NULL)
-		return;
 	search = (struct search){.conf = conf, .size = ARRAY_BYTES};
 	for (int i = 0; i < 2; i++)
 		readers[i] = task_start(reader_run, sys_open(O_RDONLY));
@@ -489,6 +561,11 @@ main(int argc, char **argv)
 	    SCENE(later_write_beats_store),
 	    SCENE(writeback_makes_no_file_longer),
 	    SCENE(direct_write_meets_dirty_page),
+	    SCENE(write_outlasts_its_page),
+	    SCENE(reloaded_page_undoes_no_write),
+	    SCENE(write_outlasts_its_new_page),
+	    SCENE(write_outlasts_a_silent_drop),
+	    SCENE(undisturbed_write_keeps_its_page),
 	    SCENE(truncation_ends_reads),
 	    SCENE(truncation_ends_mapping),
 	    SCENE(late_answer_keeps_no_size),
@@ -497,8 +574,6 @@ main(int argc, char **argv)
 	    SCENE(append_goes_to_the_end),
 	    {"search_shared_pages", search_shared_pages, ARRAY_BYTES, 20},
 	    {"search_sizes", search_sizes, ARRAY_BYTES, 20},
-	    {"write_outlasts_its_page", write_outlasts_its_page, ARRAY_BYTES,
-	     .is_known_to_fail = true},
 	    {}};
 
 	memset(filled, FILL, sizeof(filled));
