@@ -12,6 +12,7 @@
 #include "base/os/compat.h"
 #include "base/log.h"
 #include "base/log_file.h"
+#include "base/time_units.h"
 
 static const char *file_path;
 static int file_fd = -1;
@@ -115,9 +116,9 @@ await_writer_locked(long ms)
 	struct timespec until;
 
 	clock_gettime(CLOCK_MONOTONIC, &until);
-	until.tv_nsec += ms * 1000000;
-	until.tv_sec += until.tv_nsec / 1000000000;
-	until.tv_nsec %= 1000000000;
+	until.tv_nsec += ms * (long)MS_NS;
+	until.tv_sec += until.tv_nsec / (long)SECOND_NS;
+	until.tv_nsec %= (long)SECOND_NS;
 	while (behind.written_bytes < wanted &&
 	       pthread_cond_timedwait(&behind.written, &behind.lock, &until) == 0)
 		;

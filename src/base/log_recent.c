@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/log_recent.h"
+#include "base/time_units.h"
 
 static struct {
 	pthread_mutex_t lock;
@@ -22,7 +23,7 @@ keep(const struct log_rec *rec)
 	clock_gettime(CLOCK_REALTIME, &now);
 	pthread_mutex_lock(&recent.lock);
 	slot = &recent.ring[recent.nr++ % LOG_RECENT_NR];
-	slot->time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	slot->time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / MS_NS;
 	slot->level = rec->level;
 	snprintf(slot->text, sizeof(slot->text), "%s", rec->text);
 	pthread_mutex_unlock(&recent.lock);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 #include "client/dfs/dfs_types.h"
 #include "client/duns/place.h"
 #include "toolkit/target/target.h"
@@ -36,7 +37,7 @@ fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs
 long
 fs_time_step(const struct fs *fs, const struct stat *st)
 {
-	long step = fs_can(fs).has_exact_times ? 1 : 1000000000;
+	long step = fs_can(fs).has_exact_times ? 1 : (long)SECOND_NS;
 
 	while (st->st_ctim.tv_nsec % step != 0 || st->st_mtim.tv_nsec % step != 0)
 		step /= 10;

@@ -19,6 +19,7 @@
 #include "base/cleanup.h"
 #include "base/codec.h"
 #include "base/ids/oid_range.h"
+#include "base/time_units.h"
 #include "client/dfs/core/reserved.h"
 #include "mover/public_api.h"
 
@@ -431,7 +432,7 @@ dfs_flags_of(int what)
 static inline uint64_t
 time_ns(struct timespec t)
 {
-	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+	return (uint64_t)t.tv_sec * SECOND_NS + (uint64_t)t.tv_nsec;
 }
 
 /* A directory of a walk, and that of the same path in a second tree, if the walk has one. */

@@ -23,6 +23,7 @@
 #include <daos_types.h>
 
 #include "base/ids/oid_range.h"
+#include "base/time_units.h"
 
 enum {
 	/* It also changes with every feature that clients need, since libraries share the handles.
@@ -244,7 +245,7 @@ il_now_ms(void)
 	struct timespec ts;
 
 	clock_gettime(CLOCK_MONOTONIC_COARSE, &ts);
-	return (uint32_t)(ts.tv_sec * 1000 + ts.tv_nsec / 1000000);
+	return (uint32_t)(ts.tv_sec * 1000 + ts.tv_nsec / MS_NS);
 }
 
 /* Has a deadline, which was at most span_ms ahead when it was set, not passed yet? */

@@ -40,7 +40,7 @@ proto_dep = declare_dependency(
   dependencies: [base_dep, net_dep, protobuf_c_dep, openssl_crypto_dep])
 
 foreach name : ['obj_proto', 'ec_proto', 'obj_groups', 'wide_proto', 'dtx_proto', 'tx_proto']
-  test(name, executable('test_' + name, 'object/test_@0@.c'.format(name), dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+  test(name, executable('test_' + name, 'object/tests/test_@0@.c'.format(name), dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 endforeach
 test('op_stats', executable('test_op_stats', 'metrics/test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')

@@ -13,6 +13,7 @@
 #include <stdatomic.h>
 
 #include "base/htable.h"
+#include "base/time_units.h"
 #include "runtime/co.h"
 
 enum fair_class {
@@ -32,7 +33,7 @@ enum {
 	/* Background work that has waited so long counts as FAIR_SYSTEM, and so meets its
 	   deadlines. */
 	FAIR_PATIENCE_MS = 4000,
-	FAIR_NO_MEMORY_NS = 1000000, /* a pause before fair_push() is tried again */
+	FAIR_NO_MEMORY_NS = MS_NS, /* a pause before fair_push() is tried again */
 	/* An owner is its class, and hashes of its pool, user and job, from the highest bit down.
 	 */
 	FAIR_CLASS_SHIFT = 61,

@@ -35,14 +35,14 @@ runtime_dep = declare_dependency(
 
 foreach t : ['answers', 'co', 'co_share', 'fair', 'io_thread', 'mail_model', 'workers', 'xs'] + uring_tests
   test(t,
-    executable('test_' + t, 'test_' + t + '.c',
+    executable('test_' + t, 'tests/test_' + t + '.c',
       dependencies: [runtime_dep, cmocka_dep]),
     suite: 'runtime')
 endforeach
 
 # the portable switch, too
 test('co_ucontext',
-  executable('test_co_ucontext', 'test_co.c', sim_source, runtime_src,
+  executable('test_co_ucontext', 'tests/test_co.c', sim_source, runtime_src,
     c_args: '-DCO_FORCE_UCONTEXT',
     include_directories: inc,
     dependencies: [base_dep, uring_dep, threads_dep, cmocka_dep]),

@@ -6,13 +6,15 @@
 #include <stdint.h>
 #include <time.h>
 
+#include "base/time_units.h"
+
 static inline uint64_t
 os_clock_ns(clockid_t clock)
 {
 	struct timespec now;
 
 	clock_gettime(clock, &now);
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+	return (uint64_t)now.tv_sec * SECOND_NS + (uint64_t)now.tv_nsec;
 }
 
 static inline uint64_t
@@ -24,7 +26,7 @@ monotonic_ns(void)
 static inline uint64_t
 monotonic_ms(void)
 {
-	return monotonic_ns() / 1000000;
+	return monotonic_ns() / MS_NS;
 }
 
 /* Returns the deadline of a timed wait. */
@@ -33,7 +35,7 @@ os_clock_after(clockid_t clock, uint64_t wait_ns)
 {
 	const uint64_t ns = os_clock_ns(clock) + wait_ns;
 
-	return (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
+	return (struct timespec){.tv_sec = ns / SECOND_NS, .tv_nsec = ns % SECOND_NS};
 }
 
 #endif

@@ -6,11 +6,11 @@ sim_cluster_lib = static_library('sim_cluster', 'harness/admin.c', 'harness/clus
 # The names of opcodes for traces: rows made of the one list that there is.
 opc_names = custom_target('opc_names',
   input: files('../../src/proto/opcodes.h'), output: 'opc_names.inc', capture: true,
-  command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
+  command: [find_program('sed'), '-n', '-f', files('harness/trace/opc_names.sed'), '@INPUT@'])
 # What many scenarios share. The linker takes only the files that a program uses.
 sim_shared_lib = static_library('sim_shared',
   'harness/nodes.c', 'harness/traffic.c', 'scenarios/delegation/host.c', 'workloads/stripes.c', 'workloads/workload.c',
-  'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', opc_names,
+  'harness/trace/trace.c', 'harness/trace/trace_filter.c', 'harness/trace/trace_msg.c', opc_names,
   include_directories: [inc, include_directories('harness', 'workloads')],
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
@@ -412,7 +412,7 @@ test('sim_storm_disks', test_sim_storm,
     '--runs', sim_plain ? '8' : '1'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
-  test('sim_trace_' + load, find_program('harness/test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
+  test('sim_trace_' + load, find_program('harness/trace/test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
 # What the objects of a container have in common is damaged, and the target fetched anew.

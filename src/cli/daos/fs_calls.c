@@ -3,6 +3,7 @@
 #include <stdcountof.h>
 
 #include "base/bytes.h"
+#include "base/time_units.h"
 #include "cli/daos/daos_cmd.h"
 #include "client/duns/usage.h"
 
@@ -18,10 +19,11 @@ enum { TEXT_LEN = 32 };
 static const char *
 time_text(uint64_t ns, char text[TEXT_LEN])
 {
-	if (ns >= 1000000000 || ns == 0)
-		snprintf(text, TEXT_LEN, "%.1f s", (double)ns / 1e9);
+	if (ns >= SECOND_NS || ns == 0)
+		snprintf(text, TEXT_LEN, "%.1f s", (double)ns / SECOND_NS);
 	else
-		snprintf(text, TEXT_LEN, ns >= 10000000 ? "%.0f ms" : "%.3f ms", (double)ns / 1e6);
+		snprintf(text, TEXT_LEN, ns >= 10 * MS_NS ? "%.0f ms" : "%.3f ms",
+			 (double)ns / MS_NS);
 	return text;
 }
 
@@ -39,7 +41,7 @@ row_add(struct cli_table *table, const char *name, struct dfuse_call c, double p
 						      time_text(c.ns / c.nr, mean), cached});
 	}
 	return json_pack("{s:I,s:I,s:f,s:I}", "calls", (json_int_t)c.nr, "bytes",
-			 (json_int_t)c.bytes, "seconds", (double)c.ns / 1e9, "from_cache",
+			 (json_int_t)c.bytes, "seconds", (double)c.ns / SECOND_NS, "from_cache",
 			 (json_int_t)c.cached_nr);
 }
 
@@ -48,7 +50,7 @@ calls_show(struct cli *cli, const struct dfuse_calls *now, const struct dfuse_ca
 {
 	const bool rates = before != NULL;
 	const struct dfuse_calls was = rates ? *before : (struct dfuse_calls){0};
-	const double seconds = (double)(now->age_ns - was.age_ns) / 1e9;
+	const double seconds = (double)(now->age_ns - was.age_ns) / SECOND_NS;
 	struct cli_table *table = cli_table_create(
 	    (const char *[]){"Call", rates ? "Calls/s" : "Calls", rates ? "Bytes/s" : "Bytes",
 			     "Time", "Mean", "From Cache"},
@@ -80,7 +82,8 @@ calls_show(struct cli *cli, const struct dfuse_calls *now, const struct dfuse_ca
 	for (size_t i = 0; i < countof(waits); i++) {
 		fprintf(out, "%s %s %s", i == 0 ? "Waited for" : ",", waits[i].text,
 			time_text(waits[i].ns, text));
-		json_object_set_new(waited, waits[i].key, json_real((double)waits[i].ns / 1e9));
+		json_object_set_new(waited, waits[i].key,
+				    json_real((double)waits[i].ns / SECOND_NS));
 	}
 	fprintf(out, ".\n");
 	return json_pack("{s:f,s:o,s:o}", "seconds", seconds, "calls", calls, "waited_seconds",

@@ -5,6 +5,7 @@
 #include <daos_mgmt.h>
 
 #include "base/bytes.h"
+#include "base/time_units.h"
 #include "cli/daos/daos_cmd.h"
 #include "client/lib/probe.h"
 
@@ -226,7 +227,7 @@ endpoint_test(struct net_test *t)
 	t->max_ns = t->sum_ns = 0;
 	if (rc == 0)
 		rc = lanes_run(t->rep_nr, (uint32_t)t->in_flight, echo_one, t);
-	result_add(t, rc, (double)(monotonic_ns() - begin_ns + 1) / 1e9);
+	result_add(t, rc, (double)(monotonic_ns() - begin_ns + 1) / SECOND_NS);
 }
 
 static int

@@ -23,6 +23,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/time_units.h"
 #include "cli/dmg/dmg.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/os_clock.h"
@@ -62,7 +63,7 @@ on_interrupt(int signo)
 static double
 now_s(void)
 {
-	return (double)monotonic_ns() / 1e9;
+	return (double)monotonic_ns() / SECOND_NS;
 }
 
 /* Sleeps once. Returns true whenever PROGRESS_S have passed since *said_s. */

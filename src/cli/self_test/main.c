@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cli/self_test/self_test.h"
 #include "toolkit/cmdline/cli.h"
 #include "toolkit/cmdline/units.h"
@@ -170,7 +171,7 @@ size_report(struct test *t)
 
 	for (uint32_t i = 0; i < m->endpoint_nr; i++) {
 		json_array_append_new(endpoints, endpoint_report(&m->endpoints[i], table));
-		rate += (double)m->endpoints[i].done_nr * 1e9 / (double)(m->took_ns + 1);
+		rate += (double)m->endpoints[i].done_nr * SECOND_NS / (double)(m->took_ns + 1);
 		if (t->failed.rc == 0)
 			t->failed = m->endpoints[i];
 	}

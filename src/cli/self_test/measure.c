@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cli/self_test/self_test.h"
 #include "client/event/event.h"
 #include "proto/security/credential.h"
@@ -11,7 +12,7 @@
 #include "proto/transfer.pb-c.h"
 #include "runtime/os_clock.h"
 
-#define ROUND_NS (CREDENTIAL_LIFE_S / 5 * 1000000000ull) /* each round gets a new credential */
+#define ROUND_NS (CREDENTIAL_LIFE_S / 5 * SECOND_NS) /* each round gets a new credential */
 
 struct run {
 	struct measurement *m;

@@ -20,6 +20,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/array/array.h"
 #include "client/array/known_end.h"
 #include "client/event/event.h"
@@ -207,7 +208,7 @@ part_op(struct op *op, void *arg)
 {
 	struct append *a = arg;
 	struct obj *obj = a->array->obj;
-	uint64_t pause_ns = MIN(1ull << MIN(a->conflict_nr, 16), PAUSE_MAX_MS) * 1000000;
+	uint64_t pause_ns = MIN(1ull << MIN(a->conflict_nr, 16), PAUSE_MAX_MS) * MS_NS;
 	uint64_t first, last;
 	struct obj_found found;
 	int rc =

@@ -417,14 +417,14 @@ time_after(struct timespec a, struct timespec b)
 static inline struct timespec
 time_of_ns(uint64_t ns)
 {
-	return (struct timespec){.tv_sec = (time_t)(ns / 1000000000),
-				 .tv_nsec = (long)(ns % 1000000000)};
+	return (struct timespec){.tv_sec = (time_t)(ns / SECOND_NS),
+				 .tv_nsec = (long)(ns % SECOND_NS)};
 }
 
 static inline uint64_t
 ns_of_time(struct timespec t)
 {
-	return (uint64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+	return (uint64_t)t.tv_sec * SECOND_NS + t.tv_nsec;
 }
 
 /* --- exported by libdaos besides client/lib/for_dfs.h; results are DER codes --- */

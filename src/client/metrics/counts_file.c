@@ -18,6 +18,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/time_units.h"
 #include "client/metrics/counts_layout.h"
 #include "runtime/xs.h"
 
@@ -96,7 +97,7 @@ file_read(const char *path, uint64_t now_ns, struct counts_found *found)
 	found->path = path;
 	found->uid = st.st_uid;
 	found->running = lock.l_type != F_UNLCK;
-	found->idle_s = now_ns > counts->active_ns ? (now_ns - counts->active_ns) / 1000000000 : 0;
+	found->idle_s = now_ns > counts->active_ns ? (now_ns - counts->active_ns) / SECOND_NS : 0;
 	return true;
 }
 

@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "cluster/raft/rheap.h"
 #include "cluster/raft/rnode_internal.h"
 #include "net/fabric/sim.h"
@@ -19,7 +20,6 @@
 #include "store/dev/mem.h"
 
 enum { OWN = 1, FIRST = 2, SECOND = 3, ID_END, PORT = 5000, TYPE_END = 8, ENTRIES_MAX = 4 };
-static const uint64_t MS = 1000000;
 static char command[8] = "command";
 
 struct member {
@@ -181,7 +181,7 @@ elect(void)
 		    &w.at[FIRST].last[RAFT_IO_REQUEST_VOTE].request_vote;
 		struct raft_message yes = {.type = RAFT_IO_REQUEST_VOTE_RESULT};
 
-		co_sleep_ns(20 * MS);
+		co_sleep_ns(20 * MS_NS);
 		if (w.at[FIRST].got[RAFT_IO_REQUEST_VOTE] == 0)
 			continue;
 		yes.request_vote_result.term = asked->term;
@@ -190,7 +190,7 @@ elect(void)
 				  asked->pre_vote ? RLIB_PRE_VOTE_YES : RLIB_PRE_VOTE_NO);
 		tell(FIRST, yes);
 	}
-	co_sleep_ns(20 * MS);
+	co_sleep_ns(20 * MS_NS);
 	confirm(FIRST, 2);
 	confirm(SECOND, 2);
 	assert_true(rnode_is_leader(w.node));
@@ -200,13 +200,13 @@ static void co_fn
 silence_during_snapshot(void)
 {
 	append(FIRST, after(2, 1, 1), 0, 0);
-	mem_disk_slow(w.disk, "snap", 3000 * MS);
+	mem_disk_slow(w.disk, "snap", 3000 * MS_NS);
 	install(FIRST, 2, 50, 2);
 	while (w.restored_nr == 0) {
 		assert_int_equal(w.at[SECOND].got[RAFT_IO_REQUEST_VOTE], 0);
-		co_sleep_ns(10 * MS);
+		co_sleep_ns(10 * MS_NS);
 	}
-	co_sleep_ns(2000 * MS);
+	co_sleep_ns(2000 * MS_NS);
 	assert_int_not_equal(w.at[SECOND].got[RAFT_IO_REQUEST_VOTE], 0);
 }
 
@@ -214,13 +214,13 @@ static void co_fn
 handover_during_append(void)
 {
 	append(FIRST, after(2, 1, 1), 0, 0);
-	mem_disk_slow(w.disk, "log", 300 * MS);
+	mem_disk_slow(w.disk, "log", 300 * MS_NS);
 	append(FIRST, after(2, 1, 1), 1, 2);
 	tell(FIRST, (struct raft_message){
 			.type = RAFT_IO_TIMEOUT_NOW,
 			.timeout_now = {.term = 2, .last_log_index = 2, .last_log_term = 2}});
 	while (w.at[SECOND].got[RAFT_IO_REQUEST_VOTE] == 0)
-		co_sleep_ns(MS);
+		co_sleep_ns(MS_NS);
 	assert_int_equal(w.node->raft.last_stored, 2);
 	assert_true(w.at[SECOND].last[RAFT_IO_REQUEST_VOTE].request_vote.disrupt_leader);
 }
@@ -231,9 +231,9 @@ snapshot_over_later_term(void)
 	struct raft_append_entries next = after(4, 3, 2);
 
 	append(SECOND, after(3, 1, 1), 3, 3);
-	co_sleep_ns(50 * MS);
+	co_sleep_ns(50 * MS_NS);
 	install(FIRST, 4, 3, 2);
-	co_sleep_ns(100 * MS);
+	co_sleep_ns(100 * MS_NS);
 #ifndef RLIB_HAS_PUBLIC_LOG
 	if (w.restored_nr == 0) /* 0.18 */
 		return;
@@ -241,7 +241,7 @@ snapshot_over_later_term(void)
 	assert_int_equal(w.restored_nr, 1);
 	next.leader_commit = 4;
 	append(FIRST, next, 1, 4);
-	co_sleep_ns(50 * MS);
+	co_sleep_ns(50 * MS_NS);
 	assert_int_equal(answer_to(FIRST)->last_log_index, 4);
 	assert_int_equal(w.applied_nr, 1);
 }
@@ -250,7 +250,7 @@ static void co_fn
 snapshot_of_unstored_entries(void)
 {
 	append(FIRST, after(2, 1, 1), 0, 0);
-	mem_disk_slow(w.disk, "log", 400 * MS);
+	mem_disk_slow(w.disk, "log", 400 * MS_NS);
 	append(FIRST, after(2, 1, 1), 3, 2);
 	install(FIRST, 2, 4, 2);
 	assert_int_equal(answer_to(FIRST)->last_log_index, 1);
@@ -282,10 +282,10 @@ one_vote_during_handover(void)
 	elect();
 	next = rnode_term(w.node) + 1;
 	assert_int_equal(co_spawn(w.xs, hand_over, NULL), 0);
-	co_sleep_ns(10 * MS);
+	co_sleep_ns(10 * MS_NS);
 	assert_true(gets_vote(SECOND, next));
 	assert_false(gets_vote(FIRST, next));
-	co_sleep_ns(2000 * MS);
+	co_sleep_ns(2000 * MS_NS);
 }
 
 static void co_fn
@@ -302,7 +302,7 @@ commit_behind_leaders_disk(void)
 	elect();
 	for (int i = 0; i < 2; i++)
 		assert_int_equal(co_spawn(w.xs, propose, NULL), 0);
-	co_sleep_ns(50 * MS);
+	co_sleep_ns(50 * MS_NS);
 	confirm(FIRST, 3);
 	assert_int_equal(w.applied_nr, 1);
 	confirm(FIRST, 4);
@@ -317,15 +317,15 @@ entry_returns_while_sent(void)
 
 	elect();
 	own = rnode_term(w.node);
-	w.at[SECOND].reply_delay_ns = 800 * MS;
+	w.at[SECOND].reply_delay_ns = 800 * MS_NS;
 	assert_int_equal(co_spawn(w.xs, propose, NULL), 0);
-	co_sleep_ns(50 * MS);
+	co_sleep_ns(50 * MS_NS);
 	append(SECOND, after(own + 1, 2, own), 1, own + 1);
-	co_sleep_ns(50 * MS);
-	mem_disk_slow(w.disk, "log", 2000 * MS); /* the send ends during the new write */
+	co_sleep_ns(50 * MS_NS);
+	mem_disk_slow(w.disk, "log", 2000 * MS_NS); /* the send ends during the new write */
 	for (int i = 0; i < 60; i++) {
 		append(FIRST, after(own + 2, 2, own), 1, own);
-		co_sleep_ns(100 * MS);
+		co_sleep_ns(100 * MS_NS);
 	}
 	assert_int_equal(answer_to(FIRST)->term, own + 2);
 	assert_int_equal(answer_to(FIRST)->last_log_index, 3);
@@ -347,7 +347,7 @@ dropped_snapshot_repeated(void)
 	elect();
 	for (raft_index index = 3; index <= LAST; index++) {
 		assert_int_equal(co_spawn(w.xs, propose, NULL), 0);
-		co_sleep_ns(20 * MS);
+		co_sleep_ns(20 * MS_NS);
 		confirm(FIRST, index);
 	}
 	tell(SECOND, (struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT,
@@ -355,7 +355,7 @@ dropped_snapshot_repeated(void)
 								     .rejected = LAST,
 								     .last_log_index = 2}});
 	for (uint32_t ms = 100; ms <= 3000; ms += 100) {
-		co_sleep_ns(100 * MS);
+		co_sleep_ns(100 * MS_NS);
 		confirm(FIRST, LAST);
 		confirm(SECOND, 2);
 		if (ms == 1000)

@@ -35,7 +35,7 @@ tries_run(struct backup *b, const struct claim *claim, uint64_t wait_ms, bool is
 	while (rc == -DER_BUSY && waited_ms < wait_ms) {
 		const uint64_t ms = 1 + dc_random() % pause_ms;
 
-		dc_sleep(ms * 1000000);
+		dc_sleep(ms * MS_NS);
 		waited_ms += ms;
 		pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS);
 		rc = is_far ? side_claim(&b->dst, claim, name) : claim_test(&who, claim) ?: claim_try(&who, claim, name);

@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/time_units.h"
 #include "mover/backup/backup.h"
 #include "client/lib/for_dfs.h"
 
@@ -35,7 +36,7 @@ target_take(struct backup *b)
 	clock_gettime(CLOCK_REALTIME, &now);
 	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &tm));
 	snprintf(b->state.name, sizeof(b->state.name), SNAPSHOT_PREFIX "%s.%s.%03ldZ", b->state.id,
-		 date, now.tv_nsec / 1000000);
+		 date, now.tv_nsec / (long)MS_NS);
 	return side_snapshot_create(b->ui, &b->src, b->state.name, &b->state.target);
 }
 

@@ -1,4 +1,5 @@
 /* The encodings that the mover and its child share. */
+#include "base/time_units.h"
 #include "mover/remote/wire.h"
 
 void
@@ -73,7 +74,7 @@ time_read(struct codec_rd *rd)
 	struct timespec t = {.tv_sec = (time_t)codec_rd_u64(rd)};
 
 	t.tv_nsec = codec_rd_u32(rd);
-	if (t.tv_nsec >= 1000000000)
+	if (t.tv_nsec >= (long)SECOND_NS)
 		codec_rd_fail(rd);
 	return t;
 }

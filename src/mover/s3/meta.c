@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "mover/s3/s3_internal.h"
 #include "toolkit/cmdline/cli.h"
 
@@ -112,7 +113,7 @@ stat_take(struct stat *st, const char *text)
 		if (end == text || (*end != ':' && (i + 1 < FIELDS || *end != '\0')))
 			return false;
 	}
-	if (v[MTIME_NS] >= 1000000000 || v[ATIME_NS] >= 1000000000 || (v[MODE] & S_IFMT) == 0)
+	if (v[MTIME_NS] >= SECOND_NS || v[ATIME_NS] >= SECOND_NS || (v[MODE] & S_IFMT) == 0)
 		return false;
 	*st = (struct stat){
 	    .st_mode = (mode_t)v[MODE] & (S_IFMT | 07777),

@@ -5,11 +5,12 @@
 #include <stdlib.h>
 
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "mover/s3/s3_internal.h"
 #include "toolkit/cmdline/cli.h"
 #include "client/lib/for_dfs.h"
 
-enum { FETCHED_BYTES_PER_THREAD = 16 << 20, ROOM_WAIT_NS = 1000000, READ_BYTES = 8 << 20 };
+enum { FETCHED_BYTES_PER_THREAD = 16 << 20, ROOM_WAIT_NS = MS_NS, READ_BYTES = 8 << 20 };
 
 /* --- objects --- */
 

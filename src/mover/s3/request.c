@@ -748,7 +748,7 @@ s3_request_run(struct s3 *s3, struct s3_request *r)
 		if ((rc != EAGAIN && rc != EBADMSG) || nr == s3->endpoint.attempt_nr ||
 		    (r->is_probe && r->status == 0 && nr == PROBE_ATTEMPTS))
 			break;
-		dc_sleep(1 + dc_random() % (backoff_ms * 1000000));
+		dc_sleep(1 + dc_random() % (backoff_ms * MS_NS));
 		backoff_ms = MIN(2 * backoff_ms, BACKOFF_MAX_MS);
 	}
 	if (rc == EAGAIN || (rc != 0 && rc != ENOMEM && !r->has_fallback &&

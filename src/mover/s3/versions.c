@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/time_units.h"
 #include "mover/s3/s3_internal.h"
 
 enum {
@@ -57,7 +58,7 @@ version_take(struct versions *l, const struct xml *e)
 	if (id[0] == '\0' || strlen(id) >= VERSION_SIZE || !time_parse(date, &stored))
 		return EPROTO;
 	l->v = must(reallocarray(l->v, l->nr + 1, sizeof(*l->v)));
-	l->v[l->nr].stored_ms = time_ns(stored) / 1000000;
+	l->v[l->nr].stored_ms = time_ns(stored) / MS_NS;
 	memcpy(l->v[l->nr++].id, id, strlen(id) + 1);
 	return 0;
 }

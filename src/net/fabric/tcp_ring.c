@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/iov.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 
 enum {
 	STRIDE = 16 << 10, /* bytes between two updates of a position: the peer copies meanwhile */
@@ -90,7 +91,7 @@ offer_if_busy(struct tcp_conn *conn)
 	uint64_t now = xs_now_ns(conn->ep->base.xs);
 	int fd;
 
-	if (now - conn->reads_since_ns > 1000000000) {
+	if (now - conn->reads_since_ns > SECOND_NS) {
 		conn->reads_since_ns = now;
 		conn->read_nr = 0;
 	}

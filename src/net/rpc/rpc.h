@@ -70,8 +70,8 @@ const char *net_provider(const struct net *net);
 /* Endpoints that are opened afterwards prove this key to those they call, and ask for proofs from
  * those who call them. NULL: no key. */
 void net_set_key(struct net *net, const struct mac_key *key);
-/* New connections to other hosts use TLS, and no others are accepted (fabric/tcp_tls.h). Any thread
- * may call this. -DER_NOTSUPPORTED, with a line in the log: the provider cannot do that. */
+/* New connections to other hosts use TLS, and no others are accepted (fabric/tls/tcp_tls.h). Any
+ * thread may call this. -DER_NOTSUPPORTED, with a line in the log: the provider cannot do that. */
 int net_encrypt(struct net *net);
 bool net_encrypts(const struct net *net);
 bool net_provider_encrypts(const char *provider);

@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 #include "net/rpc/rpc_alive.h"
 #include "net/fabric/sim.h"
 #include "net/rpc/rpc.h"
@@ -320,7 +321,7 @@ role_of(uint32_t opc)
 static void co_fn
 handle_slowly(struct rpc_in *in, void *arg)
 {
-	co_sleep_ns(in->map_ver * 1000000000ull);
+	co_sleep_ns(in->map_ver * SECOND_NS);
 	rpc_reply(in, 0, NULL, 0);
 }
 
@@ -390,7 +391,7 @@ handle_if_wanted(struct rpc_in *in, void *arg)
 static int co_fn
 client_shut_soon(void *arg)
 {
-	co_sleep_ns(1000000000);
+	co_sleep_ns(SECOND_NS);
 	rpc_ep_shut(client);
 	return 0;
 }

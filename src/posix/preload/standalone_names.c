@@ -1,6 +1,7 @@
 /* Names and attributes without a mount. */
 #include <string.h>
 
+#include "base/time_units.h"
 #include "posix/preload/standalone.h"
 
 enum { BLOCK_BYTES = 4096 };
@@ -232,7 +233,7 @@ work_utimens(struct target *t, struct call *c)
 			continue;
 		if (times[i].tv_nsec == UTIME_NOW)
 			clock_gettime(CLOCK_REALTIME, to[i]);
-		if (to[i]->tv_nsec < 0 || to[i]->tv_nsec >= 1000000000)
+		if (to[i]->tv_nsec < 0 || to[i]->tv_nsec >= (long)SECOND_NS)
 			err = EINVAL;
 		which |= i == 0 ? DFS_SET_ATTR_ATIME : DFS_SET_ATTR_MTIME;
 	}

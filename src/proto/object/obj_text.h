@@ -1,6 +1,6 @@
 /*
  * How log lines name objects and changes. One form each, so that a search finds all lines about
- * one; the simulator's trace (tests/sim/harness/trace.h) is filtered by them.
+ * one; the simulator's trace (tests/sim/harness/trace/trace.h) is filtered by them.
  */
 #ifndef PROTO_OBJ_TEXT_H
 #define PROTO_OBJ_TEXT_H

@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/object/obj_proto.h"
 #include "runtime/xs.h"
 
@@ -186,7 +187,7 @@ cont_held_count(struct cont_shard *cont, const struct held_question *q, uint64_t
 		return -DER_NOMEM;
 	cont->held = h;
 	while (h->counting && xs_now_fresh_ns(cont->tab->xs) < q->until_ns)
-		co_sleep_ns(10 * 1000000ull); /* for another question */
+		co_sleep_ns(10 * MS_NS); /* for another question */
 	if (!h->counting && (h->q.snaps_version != q->snaps_version ||
 			     (h->done && h->written_ns != cont->written_ns)))
 		*h = (struct cont_held){.q = *q, .written_ns = cont->written_ns};

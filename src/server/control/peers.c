@@ -34,6 +34,7 @@
 #include "base/os/compat.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "toolkit/cmdline/json_fields.h"
 #include "toolkit/control/hostlist.h"
 #include "toolkit/control/http.h"
@@ -465,7 +466,7 @@ peers_ask(struct peers *peers)
 static void
 pause_locked(struct peers *peers, uint32_t ms)
 {
-	struct timespec until = os_clock_after(CLOCK_MONOTONIC, ms * 1000000L);
+	struct timespec until = os_clock_after(CLOCK_MONOTONIC, ms * MS_NS);
 
 	pthread_cond_timedwait(&peers->changed, &peers->lock, &until);
 }

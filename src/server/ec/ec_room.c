@@ -49,13 +49,13 @@ struct ec_shortage {
 static uint32_t
 now_s(const struct ec_svc *svc)
 {
-	return (uint32_t)(xs_now_ns(svc->xs) / 1000000000) + NOTED_BY_S + 2;
+	return (uint32_t)(xs_now_ns(svc->xs) / SECOND_NS) + NOTED_BY_S + 2;
 }
 
 static bool
 is_within(const struct ec_svc *svc, uint64_t then_ns, uint64_t ms)
 {
-	return then_ns != 0 && xs_now_ns(svc->xs) - then_ns < ms * 1000000;
+	return then_ns != 0 && xs_now_ns(svc->xs) - then_ns < ms * MS_NS;
 }
 
 /* Under a new map, any target may lead what is stored here. */

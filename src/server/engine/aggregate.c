@@ -35,7 +35,7 @@
 static void co_fn
 agg_sleep(struct target *t, uint64_t ms)
 {
-	uint64_t until = xs_now_ns(t->xs) + ms * 1000000;
+	uint64_t until = xs_now_ns(t->xs) + ms * MS_NS;
 
 	while (!t->stopping && !t->agg_urgent && xs_now_ns(t->xs) < until)
 		co_waitq_wait(&t->agg_wake, until);
@@ -249,7 +249,7 @@ agg_note_settled(struct target *t, struct pool_shard *pool)
 {
 	uint64_t now_ns = xs_now_ns(t->xs);
 
-	if (now_ns - pool->settled_ns < AGG_PERIOD_MS / 2 * 1000000ull)
+	if (now_ns - pool->settled_ns < AGG_PERIOD_MS / 2 * MS_NS)
 		return;
 	pool->settled_ns = now_ns;
 	if (agg_safe(t, pool) && !somebody_lacks(pool))

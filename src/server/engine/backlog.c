@@ -9,6 +9,7 @@
 
 #include <daos_prop.h>
 
+#include "base/time_units.h"
 #include "server/ec/ec_note.h"
 #include "store/vos/aggregate/vos_reclaim.h"
 
@@ -32,7 +33,7 @@ backlog_presses(const struct pool_shard *pool)
 static uint64_t
 ms_since(const struct target *t, uint64_t then_ns)
 {
-	return (xs_now_ns(t->xs) - then_ns) / 1000000;
+	return (xs_now_ns(t->xs) - then_ns) / MS_NS;
 }
 
 static uint64_t

@@ -7,6 +7,7 @@
 
 #include <stdint.h>
 
+#include "base/time_units.h"
 #include "proto/mgmt_defs.h"
 
 enum {
@@ -31,13 +32,13 @@ crawl_note(struct crawl *c, uint64_t due_ns, uint64_t now_ns)
 {
 	bool bad;
 
-	c->delayed_nr = now_ns > due_ns + CRAWL_DOUBT_MS * 1000000ull ? c->delayed_nr + 1 : 0;
+	c->delayed_nr = now_ns > due_ns + CRAWL_DOUBT_MS * MS_NS ? c->delayed_nr + 1 : 0;
 	if (c->delayed_nr >= CRAWL_DOUBT_NR)
-		c->doubted_until_ns = now_ns + CRAWL_WINDOW_MS * 1000000ull;
+		c->doubted_until_ns = now_ns + CRAWL_WINDOW_MS * MS_NS;
 	/* A stall that outlasts the lease is a failure, which the service counts. */
-	if (now_ns > due_ns + CRAWL_LATE_MS * 1000000ull && now_ns < due_ns + LEASE_MS * 1000000ull)
+	if (now_ns > due_ns + CRAWL_LATE_MS * MS_NS && now_ns < due_ns + LEASE_MS * MS_NS)
 		c->late_ns += now_ns - due_ns;
-	if (now_ns - c->since_ns < CRAWL_WINDOW_MS * 1000000ull)
+	if (now_ns - c->since_ns < CRAWL_WINDOW_MS * MS_NS)
 		return;
 	bad = c->late_ns > (now_ns - c->since_ns) / 10;
 	c->contrary_nr = bad == c->crawls ? 0 : c->contrary_nr + 1;

@@ -7,7 +7,7 @@ mirror_dep = declare_dependency(dependencies: mgmt_dep,
   link_with: static_library('mirror', 'storage/mirror_file.c', c_args: cold_args, include_directories: inc, dependencies: mgmt_dep, pic: true))
 
 engine_lib = static_library('engine',
-  'engine.c', 'life.c', 'machine.c', 'maps.c', 'objects.c', 'clock.c', 'conversion.c', 'copy.c', 'marks.c', 'vetting.c', 'outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'storage/devices.c', 'storage/keys.c', 'storage/mirror.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'storage/stamps.c', 'storage/unopened.c', 'target.c', 'top.c', 'aggregate.c', 'backlog.c', 'scrub.c', 'usage.c',
+  'engine.c', 'life.c', 'machine.c', 'maps.c', 'objects.c', 'clock.c', 'conversion.c', 'recovery/copy.c', 'recovery/marks.c', 'recovery/vetting.c', 'recovery/outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'storage/devices.c', 'storage/keys.c', 'storage/mirror.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'storage/stamps.c', 'storage/unopened.c', 'target.c', 'top.c', 'aggregate.c', 'backlog.c', 'scrub.c', 'usage.c',
   'bench/bench.c', 'bench/load.c', 'bench/scratch.c',
   c_args: cold_args,
   include_directories: inc,

@@ -5,6 +5,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "proto/security/credential.h"
 #include "proto/opcodes.h"
 #include "proto/transfer.pb-c.h"
@@ -38,7 +39,7 @@ static int
 transfer_admit(const struct rpc_in *in, const Transfer__Request *req)
 {
 	const struct mac_key *key = rpc_ep_key(in->ep);
-	uint64_t now_s = env_real_ns(xs_env(xs_self())) / 1000000000;
+	uint64_t now_s = env_real_ns(xs_env(xs_self())) / SECOND_NS;
 	const char *why;
 	int rc = key != NULL && in->role != RPC_MEMBER
 		     ? credential_verify(req->cred, key, now_s, &why)

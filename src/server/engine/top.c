@@ -1,6 +1,7 @@
 /* OPC_ENG_TOP: the load of all targets in the last 2 to 4 s. */
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
@@ -48,7 +49,7 @@ row_add(Share__Load *msg, const struct share_counts *counts, double seconds)
 	msg->requests += counts->request_nr / seconds;
 	msg->put_off += counts->put_off_nr / seconds;
 	msg->bytes += (double)counts->bytes / seconds;
-	msg->wait_s += (double)counts->wait_ns / 1e9 / seconds;
+	msg->wait_s += (double)counts->wait_ns / SECOND_NS / seconds;
 }
 
 static int co_fn
@@ -58,7 +59,7 @@ survey_there(struct target *t, void *arg)
 	struct share_target *share = &t->objs.share;
 	struct part *part = &survey->parts[t->idx];
 	uint64_t now_ns = xs_now_ns(t->xs), period_ns = 1ull << SOURCE_PERIOD_SHIFT;
-	double seconds = (double)(period_ns + now_ns % period_ns) / 1e9;
+	double seconds = (double)(period_ns + now_ns % period_ns) / SECOND_NS;
 	struct row *rows = arena_alloc(&part->arena, htable_nr(&share->sources) * sizeof(*rows));
 
 	part->rows = (Share__Load **)arena_alloc(&part->arena, htable_nr(&share->sources) *

@@ -42,7 +42,7 @@ has_present_times(const struct obj_rw *m, uint64_t now_ns)
 	codec_rd_init(&rd, m->inl, m->inl_len);
 	for (size_t i = 0; i < m->inl_len / sizeof(uint64_t); i++)
 		if (llabs((int64_t)(atime_record_ns(codec_rd_u64(&rd)) - now_ns)) >
-		    ATIME_SLACK_S * 1000000000LL)
+		    ATIME_SLACK_S * (int64_t)SECOND_NS)
 			return false;
 	return true;
 }

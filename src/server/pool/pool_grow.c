@@ -9,9 +9,10 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "runtime/xs.h"
 
-#define GROW_WAIT_NS (60 * 1000000000ull)
+#define GROW_WAIT_NS (60 * SECOND_NS)
 
 int co_fn
 pool_shard_reserve(struct pool_tab *tab, const uuid_t uuid, uint64_t scm_bytes, uint64_t nvme_bytes)

@@ -27,7 +27,7 @@ pool_stamp_note_gap(struct pool_shard *shard)
 
 	if (stamp_ms <= WRITE_MS)
 		return;
-	shard->unstamped_from = hlc_from_ns((stamp_ms - WRITE_MS) * 1000000);
+	shard->unstamped_from = hlc_from_ns((stamp_ms - WRITE_MS) * MS_NS);
 	shard->unstamped_to = shard->conf.nvme_bytes != 0 ? vos_pool_max_epoch(shard->vos) : 0;
 }
 
@@ -36,7 +36,7 @@ static bool co_fn
 stamp(struct pool_shard *shard)
 {
 	const struct pool_tab *tab = shard->tab;
-	uint64_t now_ms = env_real_ns(xs_env(tab->xs)) / 1000000, stamp;
+	uint64_t now_ms = env_real_ns(xs_env(tab->xs)) / MS_NS, stamp;
 	bool behind;
 	int rc = tab->return_ops->may_stamp(tab->return_arg);
 

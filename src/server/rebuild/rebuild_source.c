@@ -128,7 +128,7 @@ static void co_fn
 offer_pause(const struct source *s, uint64_t ms)
 {
 	struct xs *xs = s->p->svc->xs;
-	uint64_t until = xs_now_ns(xs) + ms * 1000000;
+	uint64_t until = xs_now_ns(xs) + ms * MS_NS;
 
 	while (interrupted(s) == 0 && xs_now_ns(xs) < until)
 		co_waitq_wait(&s->p->pool->changed, until);

@@ -14,8 +14,8 @@ enum {
 	TURN_MAX_NR = 32,
 	ALONE_NR = 2,
 	SHARED_MS = 1000,
-	PACE_SLACK_NS = 1000000, /* a shorter wait is not worth a timer */
-	BRIEF_NS = 50000000,     /* the network can delay a request as long */
+	PACE_SLACK_NS = MS_NS, /* a shorter wait is not worth a timer */
+	BRIEF_NS = 50000000,   /* the network can delay a request as long */
 };
 
 /* --- turns of the event loop --- */

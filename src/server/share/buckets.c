@@ -81,7 +81,7 @@ static void
 grant(struct share_limit *limit, uint64_t now_ns)
 {
 	double seconds =
-	    now_ns > limit->granted_ns ? (double)(now_ns - limit->granted_ns) / 1e9 : 0;
+	    now_ns > limit->granted_ns ? (double)(now_ns - limit->granted_ns) / SECOND_NS : 0;
 
 	limit->granted_ns = MAX(now_ns, limit->granted_ns);
 	for (int unit = 0; unit < RATE_UNIT_NR; unit++) {
@@ -184,7 +184,7 @@ time_to(struct share_limit *limit, const struct place *place)
 
 		if (b->rate > 0 && place->behind[unit] > b->granted) {
 			limit->waited |= 1u << unit;
-			most = MAX(most, (place->behind[unit] - b->granted) / b->rate * 1e9);
+			most = MAX(most, (place->behind[unit] - b->granted) / b->rate * SECOND_NS);
 		}
 	}
 	return most;

@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/os/compat.h"
+#include "base/time_units.h"
 #include "server/share/byte_sem.h"
 #include "server/share/buckets.h"
 #include "server/share/sources.h"
@@ -192,13 +193,13 @@ steps_pct(uint64_t owner, bool beside_clients)
 	fair_work_for(owner);
 	for (int i = -2; i < 20; i++) {
 		begin_ns = i == 0 ? clock_ns : begin_ns;
-		clock_ns += 1000000;
+		clock_ns += MS_NS;
 		share_step(&s.steps);
 	}
 	fair_work_as(FAIR_SYSTEM);
 	s.ended = true;
 	assert_int_equal(co_group_join(&g), 0);
-	return 20 * 1000000ull * 100 / (clock_ns - begin_ns);
+	return 20 * MS_NS * 100 / (clock_ns - begin_ns);
 }
 
 static int co_fn

@@ -12,7 +12,7 @@
 #include "base/coding/crc.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 #include "store/crypt/crypt_internal.h"
 #include "store/dev/mem.h"
 #include "store/test_check.h"

@@ -117,7 +117,7 @@ static void
 pause_locked(struct discards *d, const struct env *env, uint64_t began_ns)
 {
 	uint64_t now_ns = env_mono_ns(env), end_ns = now_ns + PAUSE_FACTOR * (now_ns - began_ns);
-	struct timespec until = {(time_t)(end_ns / 1000000000), (long)(end_ns % 1000000000)};
+	struct timespec until = {(time_t)(end_ns / SECOND_NS), (long)(end_ns % SECOND_NS)};
 
 	if (d->nr > 0 && d->fd >= 0)
 		pthread_cond_clockwait(&d->ended, &d->lock, CLOCK_MONOTONIC, &until);

@@ -1,4 +1,5 @@
 /* Several pools within one budget of memory. */
+#include "base/time_units.h"
 #include "store/budget/budget.h"
 #include "store/vos/test_vos_frame.h"
 
@@ -162,7 +163,7 @@ test_cold_miss_is_one_read(void **state)
 static int co_fn
 scattered(void *arg)
 {
-	enum { GAP = 32, SECOND_NS = 1000000000 };
+	enum { GAP = 32 };
 	static uint8_t want[LARGE], got[LARGE];
 	const struct vos_oid oid = toid(DAOS_OT_MULTI_HASHED, 1);
 	daos_recx_t all = {.rx_nr = LARGE};

@@ -5,6 +5,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "toolkit/cmdline/cli.h"
 #include "toolkit/metrics/prom.h"
 
@@ -130,7 +131,7 @@ histogram_write(FILE *out, const char *name, const char *labels, const char *op,
 			fprintf(out, "\"+Inf\"} %" PRIu64 "\n", nr);
 	}
 	fprintf(out, "%s_sum{%s,op=\"%s\"} %" PRIu64 ".%09" PRIu64 "\n", name, labels, op,
-		stats->sum_ns / 1000000000, stats->sum_ns % 1000000000);
+		stats->sum_ns / SECOND_NS, stats->sum_ns % SECOND_NS);
 	fprintf(out, "%s_count{%s,op=\"%s\"} %" PRIu64 "\n", name, labels, op, nr);
 }
 

@@ -3,7 +3,7 @@
  * makes and removes pools, so that joining, starting and stopping meet what they can meet.
  */
 #include "storm.h"
-#include "trace.h"
+#include "trace/trace.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #include "leaks.h"
 #include "server/pool/pool_shard.h"
 #include "stores.h"
-#include "trace.h"
+#include "trace/trace.h"
 
 enum {
 	SCM_BYTES = 24 << 20, /* of each target */

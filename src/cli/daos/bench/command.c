@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "base/os/program_dir.h"
+#include "base/time_units.h"
 #include "cli/daos/bench/processes.h"
 #include "cli/daos/bench/report.h"
 #include "cli/daos/bench/scratch.h"
@@ -369,7 +370,7 @@ time_limit_start(struct run *r)
 	const uint32_t seconds = (uint32_t)MAX(TOTAL_S, TOTAL_PER_PHASE * r->seconds);
 	int rc = watchdog_start(seconds + CLEANUP_S, run_abandon, r);
 
-	r->job.deadline_ns = monotonic_ns() + (uint64_t)(seconds * 1e9);
+	r->job.deadline_ns = monotonic_ns() + (uint64_t)(seconds * SECOND_NS);
 	return rc != 0 ? cli_fail_errno(r->cli, rc, "cannot start a thread") : 0;
 }
 

@@ -16,6 +16,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "cli/daos/daos_cmd.h"
 #include "toolkit/cmdline/json_fields.h"
 
@@ -195,7 +196,7 @@ workers_run(struct bench_job *job, const char *mount)
 		job->counts[i] = json_u64(result, "ops");
 		job->cpu_s += json_number_value(json_object_get(result, "cpu_s"));
 	}
-	job->wall_s = (double)(monotonic_ns() - begin_ns) / 1e9;
+	job->wall_s = (double)(monotonic_ns() - begin_ns) / SECOND_NS;
 	children_end(job, workers, nr, ok ? 0 : SIGTERM);
 }
 

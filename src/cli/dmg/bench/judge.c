@@ -8,12 +8,13 @@
 #include "base/cleanup.h"
 #include "base/compare.h"
 #include "base/err.h"
+#include "base/time_units.h"
 #include "toolkit/cmdline/json_fields.h"
 
 enum {
 	SLOW_RATE_PCT = 70,
 	SLOW_LATENCY_FACTOR = 4,
-	SLOW_LATENCY_NS = 1000000, /* the scheduler alone can cause a smaller difference */
+	SLOW_LATENCY_NS = MS_NS, /* the scheduler alone can cause a smaller difference */
 	REACHED_PCT = 75,
 	BUSY_PCT = 85,
 	TEXT_LEN = 512,
@@ -41,7 +42,7 @@ bench_value_text(const json_t *item, const char *key, char text[BYTES_STR_LEN])
 	if (value == 0)
 		snprintf(text, BYTES_STR_LEN, "-");
 	else if (strstr(key, "latency") != NULL)
-		snprintf(text, BYTES_STR_LEN, "%.3f ms", (double)value / 1e6);
+		snprintf(text, BYTES_STR_LEN, "%.3f ms", (double)value / MS_NS);
 	else
 		snprintf(text, BYTES_STR_LEN, "%.20s/s", bytes_fmt_dec(value, bytes));
 	return text;

@@ -1,9 +1,10 @@
 /* The beginning and end of a mount's write-behind, and which calls it may delay. */
+#include "base/time_units.h"
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/inode/inode.h"
 #include "proto/session.h"
 
-enum { PAUSE_NS = 1000000 };
+enum { PAUSE_NS = MS_NS };
 
 int
 dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)

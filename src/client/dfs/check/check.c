@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "base/time_units.h"
 #include "client/dfs/check/checker.h"
 #include "client/dfs/check/fix.h"
 #include "client/dfs/core/superblock.h"
@@ -58,7 +59,7 @@ oid_text(daos_obj_id_t oid, char text[OID_TEXT])
 static time_t
 wall_s(void)
 {
-	return (time_t)(dc_clock_ns(true) / 1000000000);
+	return (time_t)(dc_clock_ns(true) / SECOND_NS);
 }
 
 static long

@@ -4,6 +4,7 @@
 
 #include <daos/common.h>
 
+#include "base/time_units.h"
 #include "client/dfs/core/superblock.h"
 
 bool
@@ -111,7 +112,7 @@ now(struct timespec *ts)
 {
 	uint64_t ns = dc_clock_ns(true);
 
-	*ts = (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
+	*ts = (struct timespec){.tv_sec = ns / SECOND_NS, .tv_nsec = ns % SECOND_NS};
 }
 
 struct timespec

@@ -1,4 +1,5 @@
 /* Getting a delegation, claiming one for delayed changes, and giving it up. */
+#include "base/time_units.h"
 #include "client/dfs/delegation/delegation.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
@@ -15,7 +16,7 @@ enum {
 	CLAIMS_AT_ONCE = 32,
 	LINKS_MANY =
 	    256, /* targets; beyond them the mount takes few delegations that need a WAIT */
-	NEW_NS = 1000000000, /* the lease of a directory that nobody else knows of */
+	NEW_NS = SECOND_NS, /* the lease of a directory that nobody else knows of */
 	BRIEF_NS = LEASE_VALID_NS(DELEG_BRIEF_MS),
 	LEASE_NS = LEASE_VALID_NS(DELEG_LEASE_MS),
 };

@@ -1,4 +1,5 @@
 /* The beginning and end of a mount's delegations, and the jobs that exist while it has any. */
+#include "base/time_units.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 
@@ -7,7 +8,7 @@ enum {
 	IDLE_MS = 4000, /* after this an unused delegation is given up */
 	EXPIRE_TICKS = 10,
 	PAUSE_MIN_NS = 100000,
-	PAUSE_MAX_NS = 1000000,
+	PAUSE_MAX_NS = MS_NS,
 };
 
 static void

@@ -2,11 +2,12 @@
  * protocol. */
 #include "client/dfs/delayed/state.h"
 
+#include "base/time_units.h"
 #include "client/dfs/inode/holes.h"
 #include "proto/session.h"
 
 enum {
-	WAIT_MIN_NS = 1000000,
+	WAIT_MIN_NS = MS_NS,
 	WAIT_MAX_NS = 50000000,
 	ALIVE_CHECK_MS = 500,
 	NOTICE_MS = 1200,    /* a mount that delays writes notices another client within this */

@@ -10,6 +10,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 #include "client/dfs/entry/inode_table.h"
 #include "client/lib/changes.h"
 
@@ -17,7 +18,7 @@ enum {
 	RUN_NR = 16,
 	WINDOW_MAX = 64,
 	EARN_DIVISOR = 4,
-	AGE_MAX_NS = 1000000000,
+	AGE_MAX_NS = SECOND_NS,
 	GRACE_NS = 100000000
 };
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ids/dir_header.h"
+#include "base/time_units.h"
 #include "client/cont/cont_internal.h"
 #include "client/core/clock.h"
 #include "client/event/event.h"
@@ -97,7 +98,7 @@ call_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	c->op = op;
 	if (c->ms != 0)
-		op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + c->ms * 1000000ull;
+		op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + c->ms * MS_NS;
 	rc = obj_open_any(cont, c->oid, DAOS_OO_RO, &c->obj);
 	for (uint32_t i = 0;
 	     c->obj != NULL && (i < MAPS_MAX || c->ms == 0) && (i == 0 || rc == -DER_STALE); i++) {

@@ -8,6 +8,7 @@
 #include <stdcountof.h>
 #include <unistd.h>
 
+#include "base/time_units.h"
 #include "net/fabric/fabric_internal.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
@@ -423,7 +424,7 @@ body_served(struct rig *r)
 	struct rpc_ep_conf conf = {.xs = r->c.xs, .net = r->client_net};
 	struct t_client clients[CLIENT_NR];
 
-	server->net->idle_ns = 3600000 * VERBS_MS;
+	server->net->idle_ns = 3600000 * MS_NS;
 	real_accept = server->net->lib.accept;
 	server->net->lib.accept = slow_accept;
 	for (struct t_client *c = clients; c < clients + CLIENT_NR; c++) {
@@ -441,8 +442,8 @@ body_served(struct rig *r)
 			    t_check_echo(&clients[round == 0 ? i : CLIENT_NR - 1 - i], 1, 0), 0);
 		assert_true(server->conn_serial >= made_nr + CLIENT_NR - server->net->served_max);
 		for (int i = 0; i < 100 && server->conn_nr > server->net->served_max; i++)
-			co_sleep_ns(100 * VERBS_MS);
-		co_sleep_ns(300 * VERBS_MS);
+			co_sleep_ns(100 * MS_NS);
+		co_sleep_ns(300 * MS_NS);
 		assert_int_equal(server->conn_nr, server->net->served_max);
 	}
 	for (int i = 0; i < CLIENT_NR; i++) {
@@ -485,12 +486,12 @@ body_last_request(struct rig *r)
 	ep->net->lib.get_async_event = staged_event;
 	ep->net->lib.ack_async_event = staged_ack;
 	verbs_conn_close(conn, false);
-	conn->since_ns += 3600000 * VERBS_MS; /* only the event can end the wait */
-	co_sleep_ns(100 * VERBS_MS);
+	conn->since_ns += 3600000 * MS_NS; /* only the event can end the wait */
+	co_sleep_ns(100 * MS_NS);
 	assert_false(list_empty(&ep->closed));
 	finished_qp = conn->qp;
 	for (int i = 0; i < 100 && finished_qp != NULL; i++)
-		co_sleep_ns(20 * VERBS_MS);
+		co_sleep_ns(20 * MS_NS);
 	assert_true(list_empty(&ep->closed));
 	assert_int_equal(t_check_echo(&r->c, 1, 0), 0);
 }
@@ -578,10 +579,10 @@ body_idle(struct rig *r)
 {
 	const struct verbs_net *client = verbs_of(r->client_net);
 
-	verbs_of(r->server_net)->idle_ns = 200 * VERBS_MS;
+	verbs_of(r->server_net)->idle_ns = 200 * MS_NS;
 	for (uint32_t round = 0; round < 2; round++) {
 		for (uint32_t i = 0; i < 600 && client->conn_nr > 0; i++)
-			co_sleep_ns(100 * VERBS_MS);
+			co_sleep_ns(100 * MS_NS);
 		assert_int_equal(client->conn_nr, 0);
 		assert_int_equal(t_check_echo(&r->c, 1, 0), 0);
 	}

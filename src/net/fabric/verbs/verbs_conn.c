@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
 enum {
@@ -69,7 +70,7 @@ conn_create(struct verbs_ep *ep, const union ip_addr *addr, enum verbs_state sta
 	conn->used_ns = conn->since_ns;
 	ep->conn_nr++;
 	if (!ep->bounded)
-		verbs_ep_wake_in(ep, POLL_MS * VERBS_MS); /* for verbs_sweep() */
+		verbs_ep_wake_in(ep, POLL_MS * MS_NS); /* for verbs_sweep() */
 	ep->net->conn_nr += ep->bounded;
 	return conn;
 }
@@ -116,7 +117,7 @@ verbs_conn_close(struct verbs_conn *conn, bool lost)
 	ep->conn_nr--;
 	ep->net->conn_nr -= ep->bounded;
 	ep->news = true;
-	verbs_ep_wake_in(ep, POLL_MS * VERBS_MS);
+	verbs_ep_wake_in(ep, POLL_MS * MS_NS);
 }
 
 static void
@@ -134,7 +135,7 @@ verbs_conns_settle(struct verbs_ep *ep)
 	uint64_t now = xs_now_ns(ep->base.xs);
 
 	list_for_each_entry (conn, struct verbs_conn, link, &ep->closed)
-		conn->settled = !conn->receives || now >= conn->since_ns + SETTLE_MAX_MS * VERBS_MS;
+		conn->settled = !conn->receives || now >= conn->since_ns + SETTLE_MAX_MS * MS_NS;
 }
 
 void
@@ -142,7 +143,7 @@ verbs_conns_reap(struct verbs_ep *ep, bool all)
 {
 	list_for_each_entry_safe (conn, struct verbs_conn, link, &ep->closed) {
 		if (!all && !conn->settled) {
-			verbs_ep_wake_in(ep, POLL_MS * VERBS_MS);
+			verbs_ep_wake_in(ep, POLL_MS * MS_NS);
 			continue;
 		}
 		list_del(&conn->link);
@@ -316,7 +317,7 @@ old_prevails(const struct verbs_conn *old, const struct verbs_hello *hello)
 	if (old->state == VERBS_REQUESTED)
 		return addr_compare(&old->addr, &old->ep->addr) < 0;
 	return old->theirs.instance == hello->instance &&
-	       xs_now_ns(old->ep->base.xs) < old->since_ns + CROSSING_MS * VERBS_MS;
+	       xs_now_ns(old->ep->base.xs) < old->since_ns + CROSSING_MS * MS_NS;
 }
 
 static void

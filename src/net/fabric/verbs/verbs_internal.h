@@ -19,13 +19,12 @@
 #include <rdma/rdma_cma.h>
 
 #include "base/htable.h"
+#include "base/time_units.h"
 #include "net/fabric/fabric.h"
 #include "net/fabric/ofi_address.h"
 #include "net/fabric/verbs/verbs_wire.h"
 #include "runtime/fork_gen.h"
 #include "runtime/pinnable.h"
-
-#define VERBS_MS 1000000ull
 
 enum {
 	VERBS_STAGE_BYTES = 1 << 20, /* the longest transfer */

@@ -14,6 +14,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
 enum {
@@ -104,9 +105,9 @@ stalled_close(struct verbs_ep *ep)
 
 	if (now < ep->stall_poll_ns)
 		return;
-	ep->stall_poll_ns = now + STALL_POLL_MS * VERBS_MS;
+	ep->stall_poll_ns = now + STALL_POLL_MS * MS_NS;
 	list_for_each_entry_safe (conn, struct verbs_conn, link, &ep->conns)
-		if (conn->posted_nr > 0 && now >= conn->progress_ns + STALL_MS * VERBS_MS)
+		if (conn->posted_nr > 0 && now >= conn->progress_ns + STALL_MS * MS_NS)
 			verbs_conn_close(conn, true);
 }
 
@@ -354,7 +355,7 @@ verbs_rmas_resume(struct verbs_ep *ep)
 		return;
 	if (ep->stage.free_nr == 0)
 		stalled_close(ep);
-	verbs_ep_wake_in(ep, STALL_POLL_MS * VERBS_MS);
+	verbs_ep_wake_in(ep, STALL_POLL_MS * MS_NS);
 }
 
 /* --- completions --- */

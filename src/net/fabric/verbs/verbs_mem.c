@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/os/vmem.h"
+#include "base/time_units.h"
 #include "net/fabric/verbs/verbs_internal.h"
 #include "net/rpc/rpc.h"
 
@@ -200,7 +201,7 @@ worth_waiting(struct verbs_ep *ep)
 	const struct verbs_net *net = verbs_account(ep);
 
 	return net->exposed_bytes > 0 &&
-	       xs_now_ns(ep->base.xs) < net->exposed_ns + STUCK_MS * VERBS_MS;
+	       xs_now_ns(ep->base.xs) < net->exposed_ns + STUCK_MS * MS_NS;
 }
 
 static int

@@ -20,6 +20,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/fabric/fabric_internal.h"
 #include "net/fabric/verbs/verbs_internal.h"
 #include "net/rpc/rpc.h"
@@ -212,7 +213,7 @@ net_open_verbs(const struct net_conf *conf, const char *provider, struct net **r
 	snprintf(net->net.provider, sizeof(net->net.provider), "%s", provider);
 	net->fork_gen = fork_gen();
 	net->served_max = conf->conn_max == NET_CONN_AUTO ? VERBS_SERVED_AUTO : conf->conn_max;
-	net->idle_ns = (conf->conn_idle_ms != 0 ? conf->conn_idle_ms : VERBS_IDLE_MS) * VERBS_MS;
+	net->idle_ns = (conf->conn_idle_ms != 0 ? conf->conn_idle_ms : VERBS_IDLE_MS) * MS_NS;
 	net->conn_max = conf->conn_max == NET_CONN_AUTO ? VERBS_CONNS_AUTO : conf->conn_max;
 	net->lock_max = verbs_lock_limit();
 	rc = ip_choose(conf->interface, conf->toward, &net->addr, interface);

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
 enum {
@@ -75,7 +76,7 @@ lookup_end(struct verbs_ep *ep, struct fab_peer *peer)
 static bool
 lookup_stale(struct verbs_ep *ep, const struct fab_peer *peer)
 {
-	return xs_now_ns(ep->base.xs) >= peer->lookup_ns + LOOKUP_STALE_MS * VERBS_MS;
+	return xs_now_ns(ep->base.xs) >= peer->lookup_ns + LOOKUP_STALE_MS * MS_NS;
 }
 
 /* At the bound, a lookup of a silent machine makes way and starts again later. */
@@ -185,7 +186,7 @@ idle_limit_ns(const struct verbs_ep *ep)
 	bool over = net->served_max != 0 && ep->conn_nr > CONNS_ALWAYS &&
 		    ep->conn_nr > net->served_max / net->server_nr;
 
-	return over ? UNUSED_MS * VERBS_MS : net->idle_ns;
+	return over ? UNUSED_MS * MS_NS : net->idle_ns;
 }
 
 void
@@ -209,8 +210,8 @@ check_begin(struct verbs_conn *conn)
 {
 	struct verbs_ep *ep = conn->ep;
 
-	if (!ep->bounded || !unused_for(conn, CHECK_MS * VERBS_MS) ||
-	    xs_now_ns(ep->base.xs) < ep->cm_empty_ns + CHECK_MS * VERBS_MS)
+	if (!ep->bounded || !unused_for(conn, CHECK_MS * MS_NS) ||
+	    xs_now_ns(ep->base.xs) < ep->cm_empty_ns + CHECK_MS * MS_NS)
 		return false;
 	conn->checking = true;
 	ep->cm_poll.slept = true;

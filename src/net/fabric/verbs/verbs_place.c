@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
 enum { RETRY_MS = 10000 }; /* after the adapter has refused a registration */
@@ -39,7 +40,7 @@ unit_create(struct verbs_ep *ep, uint8_t *mem)
 	unit->mr = ep->lib->reg_mr_iova2(ep->pd, mem, PINNABLE_UNIT, (uintptr_t)mem,
 					 IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_RELAXED_ORDERING);
 	if (unit->mr == NULL) {
-		ep->unit_retry_ns = now + RETRY_MS * VERBS_MS;
+		ep->unit_retry_ns = now + RETRY_MS * MS_NS;
 		free(unit);
 		return NULL;
 	}

@@ -13,11 +13,12 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "toolkit/control/certs.h"
 #include "toolkit/control/certgen.h"
 #include "server/control/certs/identity.h"
 
-enum { NOW_S = 1800000000, DAY_S = 86400 }; /* 2027-01-15 */
+enum { NOW_S = 1800000000 }; /* 2027-01-15 */
 
 static const struct conf_transport server = {
     .ca_cert = "a/daosCA.crt", .cert = "a/server.crt", .key = "a/server.key"};

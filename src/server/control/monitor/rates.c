@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/time_units.h"
 #include "server/control/monitor/monitor_internal.h"
 
 enum {
@@ -100,7 +101,7 @@ rates_sample(struct rates *rates, json_t *ranks, const struct engine_answer *ans
 {
 	struct rank_counts *counts = calloc(json_array_size(ranks) + 1, sizeof(*counts));
 	uint64_t now_ms = monotonic_ms(), ms = now_ms - rates->sampled_ms;
-	json_int_t time_ms = (json_int_t)(os_clock_ns(CLOCK_REALTIME) / 1000000);
+	json_int_t time_ms = (json_int_t)(os_clock_ns(CLOCK_REALTIME) / MS_NS);
 	bool continues = rates->ranks != NULL && ms > 0 && ms <= GAP_MAX_MS;
 	struct rank_counts sum = {0};
 	uint32_t nr = 0;

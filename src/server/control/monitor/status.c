@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/release.h"
+#include "base/time_units.h"
 #include "toolkit/cmdline/cli.h"
 #include "toolkit/health/show.h"
 #include "server/control/monitor/monitor_internal.h"
@@ -222,9 +223,9 @@ document_make(struct status *status, struct api *api)
 	round_fini(&round);
 	doc = json_pack("{s:s,s:s,s:s,s:I,s:b,s:o,s:o,s:O,s:O}", "system", api->c.conf->name,
 			"server", api->c.control_addr, "version", DAOS_VERSION_STR, "time_ms",
-			(json_int_t)(os_clock_ns(CLOCK_REALTIME) / 1000000), "service_up",
-			service_up, "ranks", ranks, "pools", pools, "history",
-			status->rates.history, "events", status->events);
+			(json_int_t)(os_clock_ns(CLOCK_REALTIME) / MS_NS), "service_up", service_up,
+			"ranks", ranks, "pools", pools, "history", status->rates.history, "events",
+			status->events);
 	json_object_set_new(doc, "release", json_string(RELEASE_NAME));
 	json_object_set_new(doc, "fabric_note", fabric_note(api));
 	json_object_set(doc, "client_nodes",

@@ -26,7 +26,7 @@ mark_in(const struct state *st, uint32_t rank_nr)
 static uint64_t
 mark_of_ms(uint64_t ms)
 {
-	return ms != 0 ? hlc_from_ns((ms + CEILING_AHEAD_MS) * 1000000) : 0;
+	return ms != 0 ? hlc_from_ns((ms + CEILING_AHEAD_MS) * MS_NS) : 0;
 }
 
 static void
@@ -264,7 +264,7 @@ history_text(const struct history *one, char text[HISTORY_TEXT_LEN])
 	if (one->rank_nr == 0)
 		return strcpy(text, "the outdated replicas");
 	if (one->changed != 0)
-		survey_time(hlc_to_ns(one->changed) / 1000000, when);
+		survey_time(hlc_to_ns(one->changed) / MS_NS, when);
 	snprintf(text, HISTORY_TEXT_LEN, "rank%s %.150s (%s%s)", one->rank_nr > 1 ? "s" : "",
 		 list != NULL ? list : "?",
 		 one->changed != 0 ? "last changed at " : "no user has changed it", when);
@@ -327,8 +327,7 @@ histories_take_marks(const struct survey *s, struct state *st)
 		if (rank->raft_id != 0 && f->h->recorded > witness.mark)
 			witness = (struct st_witness){.rank = rank->rank, .mark = f->h->recorded};
 	}
-	witness.after =
-	    mark_of_ms(MAX(st->now_ms, hlc_to_ns(witness.mark) / 1000000) + HEARTBEAT_MS);
+	witness.after = mark_of_ms(MAX(st->now_ms, hlc_to_ns(witness.mark) / MS_NS) + HEARTBEAT_MS);
 	if (!still_unseen)
 		st->witness = witness;
 }

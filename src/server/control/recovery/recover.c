@@ -23,6 +23,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "toolkit/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/control/recovery/histories.h"
@@ -496,7 +497,7 @@ service_write(void *arg)
 	r->new_generation.generation = generation_next(r);
 	r->new_generation.raft_id = env_rand_u64(env) >> 1 | 1;
 	env_rand_fill(env, r->new_generation.cap_key, CAP_KEY_BYTES);
-	absent_put_down(r, (uint64_t)time(NULL) * 1000000000);
+	absent_put_down(r, (uint64_t)time(NULL) * SECOND_NS);
 	reconcile_begin(r->st, &r->new_generation);
 	state_kept_postpone(r->st, (uint64_t)time(NULL) * 1000);
 	rc = change_record_add(r);

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/opcodes.h"
 #include "server/engine/bench/bench_internal.h"
 #include "server/engine/checks.h"
@@ -24,7 +25,7 @@ amount_add(struct bench_amount *sum, struct bench_amount part)
 static uint64_t
 rate_of(struct bench_amount amount)
 {
-	return amount.ns > 0 ? (uint64_t)((double)amount.bytes * 1e9 / (double)amount.ns) : 0;
+	return amount.ns > 0 ? (uint64_t)((double)amount.bytes * SECOND_NS / (double)amount.ns) : 0;
 }
 
 static void

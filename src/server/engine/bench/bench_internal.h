@@ -2,6 +2,7 @@
 #ifndef SERVER_ENGINE_BENCH_INTERNAL_H
 #define SERVER_ENGINE_BENCH_INTERNAL_H
 
+#include "base/time_units.h"
 #include "proto/bench.pb-c.h"
 #include "server/engine/engine_internal.h"
 #include "store/dev/roles.h"
@@ -12,7 +13,6 @@ enum {
 	BENCH_PIECE_BYTES = 512 << 10,
 	BENCH_FILE_MAX = 3, /* of a target: one for each role */
 };
-#define BENCH_NS_PER_MS 1000000ull
 
 enum bench_phase {
 	BENCH_WRITE,

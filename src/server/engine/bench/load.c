@@ -67,7 +67,7 @@ transfer_call(struct rpc_ep *ep, const char *uri, const Transfer__Request *req)
 	struct rpc_call call = {.opc = OPC_ENG_TRANSFER,
 				.body = &body,
 				.body_nr = 1,
-				.deadline_ns = now_ns() + PEER_MS * BENCH_NS_PER_MS};
+				.deadline_ns = now_ns() + PEER_MS * MS_NS};
 	struct rpc_peer *peer;
 	int rc = packed != NULL ? rpc_peer_get(ep, uri, &peer) : -DER_NOMEM;
 
@@ -163,7 +163,7 @@ lane_run(void *arg)
 			s->window = s->flight_nr;
 		else if (rc != 0)
 			s->rc = rc;
-		else if (now_ns() - begin_ns < QUICK_MS * BENCH_NS_PER_MS)
+		else if (now_ns() - begin_ns < QUICK_MS * MS_NS)
 			s->window = MIN(s->window + 1, WINDOW_MAX);
 		else
 			s->window = MAX(s->window - 1, WINDOW_MIN);
@@ -188,7 +188,7 @@ rate_measure(void *arg)
 	for (size_t i = 0; rc == 0 && i < b->req->n_peers; i++) /* makes the connections */
 		rc = exchange(s, i, true, (struct iovec){b->pattern, 1});
 	begin_ns = now_ns();
-	s->end_ns = begin_ns + b->req->time_ms * BENCH_NS_PER_MS;
+	s->end_ns = begin_ns + b->req->time_ms * MS_NS;
 	s->window = WINDOW_MIN;
 	co_waitq_init(&s->room);
 	co_group_init(&lanes);
@@ -216,7 +216,7 @@ latency_measure(void *arg)
 
 	if (buf == NULL)
 		return -DER_NOMEM;
-	s->end_ns = now_ns() + b->req->time_ms * BENCH_NS_PER_MS / LATENCY_TIME_DIVISOR;
+	s->end_ns = now_ns() + b->req->time_ms * MS_NS / LATENCY_TIME_DIVISOR;
 	do {
 		uint64_t off =
 		    env_rand_below(b->engine->env, f->written_bytes / DEV_BLOCK) * DEV_BLOCK;
@@ -273,7 +273,7 @@ bench_load(struct target *t, void *arg)
 					    &streams[i]);
 	}
 	stream_rc = co_group_join(&group);
-	bt->busy_pct = (busy_ns() - was_busy_ns) * 100 /
-		       MAX(now_ns() - begin_ns, b->req->time_ms * BENCH_NS_PER_MS);
+	bt->busy_pct =
+	    (busy_ns() - was_busy_ns) * 100 / MAX(now_ns() - begin_ns, b->req->time_ms * MS_NS);
 	return rc != 0 ? rc : stream_rc;
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "base/time_units.h"
 #include "proto/default_redundancy.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/pools/census.h"
@@ -114,7 +115,7 @@ static int
 exclude(struct ap *a, struct st_pool *pool, const struct target_set *set,
 	const Mgmt__PoolTargetsReq *req)
 {
-	uint64_t lacks_from = hlc_from_ns((a->st->now_ms - MS_LACKS_MS) * 1000000);
+	uint64_t lacks_from = hlc_from_ns((a->st->now_ms - MS_LACKS_MS) * MS_NS);
 	struct target_set unresponsive = {.only = is_selected};
 	bool force = req->force, any = false;
 	int rc = 0;

@@ -2,6 +2,7 @@
 #include <daos_errno.h>
 
 #include "base/coding/csum.h"
+#include "base/time_units.h"
 #include "cluster/map/map.h"
 #include "proto/security/capability.h"
 #include "server/mgmt/clients/clients.h"
@@ -49,7 +50,7 @@ ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 	struct capability cap = {
 	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
 		      atime_bit(h) | user_bits(mgmt, h) | CAP_JOBS,
-	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
+	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / MS_NS + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};
 	uint8_t key[CAP_KEY_BYTES];

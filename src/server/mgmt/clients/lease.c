@@ -85,7 +85,7 @@ ms_leases_forget(struct mgmt *mgmt)
 static int64_t
 tick_passed_ms(const struct mgmt *mgmt, uint64_t most_ms)
 {
-	const uint64_t ms = (xs_now_fresh_ns(mgmt->xs) - mgmt->lease_tick_ns) / 1000000;
+	const uint64_t ms = (xs_now_fresh_ns(mgmt->xs) - mgmt->lease_tick_ns) / MS_NS;
 
 	return mgmt->lease_tick_ns == 0 ? 0 : (int64_t)(ms < most_ms ? ms : most_ms);
 }
@@ -329,7 +329,7 @@ tick(struct mgmt *mgmt, const struct term_state *term)
 		co_waitq_wait(&mgmt->lease_wq, end_ns);
 	if (!still_leading(mgmt, term) || ms_confirm(mgmt, true) != 0 || !still_leading(mgmt, term))
 		return 0;
-	ms = (xs_now_fresh_ns(mgmt->xs) - begin_ns) / 1000000;
+	ms = (xs_now_fresh_ns(mgmt->xs) - begin_ns) / MS_NS;
 	return ms < TICK_MAX_MS ? (uint32_t)ms : TICK_MAX_MS;
 }
 

@@ -98,7 +98,7 @@ ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont)
 			continue;
 		if (h->report.renewed_ns == 0)
 			return UINT32_MAX;
-		age_ms = MAX(age_ms, (now_ns - h->report.renewed_ns) / 1000000 + 1);
+		age_ms = MAX(age_ms, (now_ns - h->report.renewed_ns) / MS_NS + 1);
 	}
 	return MIN(age_ms, UINT32_MAX);
 }
@@ -214,7 +214,7 @@ age_ms_of(struct mgmt *mgmt, uint64_t wall_ms)
 static uint64_t
 ms_since(const struct mgmt *mgmt, uint64_t ns)
 {
-	return (xs_now_ns(mgmt->xs) - MIN(ns, xs_now_ns(mgmt->xs))) / 1000000;
+	return (xs_now_ns(mgmt->xs) - MIN(ns, xs_now_ns(mgmt->xs))) / MS_NS;
 }
 
 static uint64_t

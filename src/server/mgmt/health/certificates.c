@@ -17,7 +17,7 @@ enum { CRITICAL_DAYS = 3, NAMED_NODES_MAX = 16 };
 static void
 certificate_judge(struct health *h, const char *name)
 {
-	uint64_t now_s = env_real_ns(xs_env(h->mgmt->xs)) / 1000000000, first_s = UINT64_MAX;
+	uint64_t now_s = env_real_ns(xs_env(h->mgmt->xs)) / SECOND_NS, first_s = UINT64_MAX;
 	const Health__ServerReport *report;
 	const char *server = NULL, *node = "";
 	struct tm tm;

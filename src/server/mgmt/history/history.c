@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 #include "server/mgmt/state/records/history.h"
 
 enum { MERGE_MS = 60000 }; /* equal requests without an id share an entry for so long */
@@ -24,7 +25,7 @@ struct ms_change {
 static void
 stamp(struct mgmt *mgmt, struct change_record *r, const Mgmt__CmdId *id)
 {
-	r->msg.time_ms = ms_agreed_ns(mgmt) / 1000000;
+	r->msg.time_ms = ms_agreed_ns(mgmt) / MS_NS;
 	r->msg.id = record_hash(r, id != NULL ? hash_bytes(id->client.data, id->client.len, id->seq)
 					      : r->msg.id + r->msg.time_ms / MERGE_MS);
 }
@@ -153,7 +154,7 @@ int co_fn
 svc_history_add(struct mgmt *mgmt, struct ms_req *req)
 {
 	const History__AddReq *msg = req->msg;
-	uint64_t now_ms = ms_agreed_ns(mgmt) / 1000000;
+	uint64_t now_ms = ms_agreed_ns(mgmt) / MS_NS;
 	uint8_t packed[RECORD_PACKED_MAX];
 	History__AddRep *rep;
 	History__Entry entry;

@@ -45,8 +45,8 @@ limit_step(struct rate_limit *limit, uint64_t now_ns)
 		engine_nr += __builtin_popcountll(limit->ranks[i]);
 	for (int unit = 0; limit->step_ns != 0 && unit < RATE_UNIT_NR; unit++)
 		if (limit->units[unit].limit != 0)
-			control_step(&limit->units[unit], (double)(now_ns - limit->step_ns) / 1e9,
-				     engine_nr);
+			control_step(&limit->units[unit],
+				     (double)(now_ns - limit->step_ns) / SECOND_NS, engine_nr);
 	memset(limit->ranks, 0, sizeof(limit->ranks));
 	limit->step_ns = now_ns;
 }

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/keys/keys.h"
 #include "server/mgmt/clients/clients.h"
@@ -40,7 +41,7 @@ ms_key_used(struct mgmt *mgmt, struct st_key *key, const char *from)
 
 	if (key == NULL)
 		return 0;
-	key->heard.ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
+	key->heard.ms = env_real_ns(xs_env(mgmt->xs)) / MS_NS;
 	snprintf(key->heard.from, sizeof(key->heard.from), "%s", from);
 	if (key->heard.ms < key->stored.ms + STORE_USE_MS)
 		return 0;
@@ -58,7 +59,7 @@ ms_key_admit(struct mgmt *mgmt, Mgmt__Key *msg, uint32_t *ret_serial)
 
 	if (msg == NULL || (mgmt->st->features & FEAT_LEVEL_8) == 0)
 		return 0;
-	msg->used_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
+	msg->used_ms = env_real_ns(xs_env(mgmt->xs)) / MS_NS;
 	if (state_key(mgmt->st, msg->id) == NULL)
 		rc = commit(mgmt, MS_CMD_KEY_USED, &msg->base, NULL);
 	key = state_key(mgmt->st, msg->id);

@@ -25,10 +25,11 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "runtime/system_clock.h"
 #include "server/mgmt/leader/leader.h"
 
-#define MS 1000000ll
+constexpr int64_t MS = MS_NS; /* signed, as the offsets of clocks are */
 /* Epochs overflow in 2057. A wall clock beyond 2055 counts as the earliest possible time. */
 #define WALL_MAX_NS 2713910400000000000ull
 
@@ -85,7 +86,8 @@ forward_to(struct mgmt *mgmt, uint64_t time_ns, const char *why)
 		system_clock_set(clock, time_ns);
 		return;
 	}
-	log_warn("the system time steps forward by %.1f s, %s", (double)(time_ns - now) / 1e9, why);
+	log_warn("the system time steps forward by %.1f s, %s", (double)(time_ns - now) / SECOND_NS,
+		 why);
 	system_clock_step(clock, time_ns);
 }
 

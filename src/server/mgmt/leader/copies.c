@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/ids/oid_range.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/leader.h"
@@ -217,7 +218,7 @@ is_leading(const struct mgmt *mgmt)
 static void co_fn
 pause_for(struct mgmt *mgmt, uint64_t ms)
 {
-	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ms * 1000000;
+	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ms * MS_NS;
 
 	while (!mgmt->stopping && xs_now_fresh_ns(mgmt->xs) < until_ns)
 		co_waitq_wait(&mgmt->copies.wq, until_ns);

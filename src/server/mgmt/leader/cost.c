@@ -11,6 +11,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/pools/state_groups.h"
 
@@ -77,7 +78,7 @@ ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct target_s
 const char *
 ms_epoch_text(uint64_t epoch, char text[COST_TIME_LEN])
 {
-	time_t s = (time_t)(hlc_to_ns(epoch) / 1000000000);
+	time_t s = (time_t)(hlc_to_ns(epoch) / SECOND_NS);
 	struct tm tm;
 
 	if (epoch <= 1 || gmtime_r(&s, &tm) == NULL)

@@ -328,7 +328,7 @@ seconds_left(struct driver *d, uint64_t work, uint64_t done)
 	if (done >= work || done == d->older.work || now.ns - d->older.ns < RATE_MIN_MS * MS_NS)
 		return 0;
 	left = (double)(work - done) / (double)(done - d->older.work) *
-	       (double)(now.ns - d->older.ns) / 1e9;
+	       (double)(now.ns - d->older.ns) / SECOND_NS;
 	return left < INT32_MAX ? 1 + (uint32_t)left : 0;
 }
 

@@ -50,7 +50,7 @@ enum {
 	STEP_PAUSE_MS = 50,
 	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */
 	/* clocks drift; and its last epochs, which may be ahead, are to be below the snapshot's */
-	LEASE_OVER_MS = MS_GONE_MS + HLC_AHEAD_MAX_NS / 1000000,
+	LEASE_OVER_MS = MS_GONE_MS + HLC_AHEAD_MAX_NS / MS_NS,
 };
 
 bool

@@ -1,5 +1,5 @@
 /* Forecasts against known factors and against trying every server, and their cost. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <stdcountof.h>
 #include <stdio.h>

@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "proto/security/credential.h"
 #include "proto/security/senders.h"
 #include "runtime/system_clock.h"
@@ -23,15 +24,15 @@ static int
 credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const char **ret_why)
 {
 	const struct mac_key *key = rpc_ep_key(mgmt->conf.ep);
-	const uint64_t sec = 1000000000, agreed_s = ms_agreed_ns(mgmt) / sec;
+	const uint64_t agreed_s = ms_agreed_ns(mgmt) / SECOND_NS;
 	int rc = credential_verify(cred, key, agreed_s, ret_why);
 	const char *why;
 
 	if (rc != -DER_NO_PERM || cred == NULL || key_expiry_s(cred->key_expires_s) <= agreed_s ||
 	    credential_verify(cred, key, cred->made_s, &why) != 0)
 		return rc;
-	if (credential_verify(cred, key, env_machine_ns(xs_env(mgmt->xs)) / sec, &why) == 0 ||
-	    credential_verify(cred, key, env_real_ns(xs_env(mgmt->xs)) / sec, &why) == 0)
+	if (credential_verify(cred, key, env_machine_ns(xs_env(mgmt->xs)) / SECOND_NS, &why) == 0 ||
+	    credential_verify(cred, key, env_real_ns(xs_env(mgmt->xs)) / SECOND_NS, &why) == 0)
 		return 0;
 	ms_client_clock_heard(mgmt, cred);
 	return -DER_HLC_SYNC;

@@ -129,7 +129,7 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	 * waited for as long as it takes to notice a hang, so the resync begins that much
 	 * earlier. */
 	args.lacks_from = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), 2ull * MS_LACKS_MS) -
-				      2ull * MS_LACKS_MS * 1000000);
+				      2ull * MS_LACKS_MS * MS_NS);
 	target_device_args_set(&cmd, args);
 	rc = ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)

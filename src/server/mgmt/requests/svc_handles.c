@@ -6,6 +6,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/quota/svc.h"
 
 enum { HANDLES_MAX = 4096 }; /* in one answer */
@@ -41,7 +42,7 @@ svc_cont_handles(struct mgmt *mgmt, struct ms_req *req)
 					 ? state_handle(mgmt->st, msg->pool_handle.data)
 					 : NULL;
 	Quota__HandlesRep *rep = ms_new(req, Quota__HandlesRep, quota__handles_rep__init);
-	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
+	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / MS_NS;
 	const struct st_cont *cont;
 	Quota__Handle *msgs;
 

@@ -47,7 +47,7 @@ period_end_s(uint32_t unit, uint64_t time_s)
 uint64_t
 epoch_time_s(uint64_t epoch)
 {
-	return hlc_to_ns(epoch) / 1000000000;
+	return hlc_to_ns(epoch) / SECOND_NS;
 }
 
 uint64_t

@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "server/mgmt/leader/snapshots.h"
 #include "server/mgmt/schedule/periods.h"
@@ -54,7 +55,7 @@ struct schedules {
 static uint64_t
 now_s(const struct mgmt *mgmt)
 {
-	return env_real_ns(xs_env(mgmt->xs)) / 1000000000;
+	return env_real_ns(xs_env(mgmt->xs)) / SECOND_NS;
 }
 
 static const struct st_cont *

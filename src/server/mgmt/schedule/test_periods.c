@@ -7,9 +7,8 @@
 #include <cmocka.h>
 
 #include "base/hlc.h"
+#include "base/time_units.h"
 #include "server/mgmt/schedule/periods.h"
-
-enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
 
 #define LEAP_DAY_S 1835395200ULL /* Tuesday, 2028-02-29 00:00:00 UTC */
 
@@ -22,7 +21,7 @@ keeping(uint64_t count, uint32_t unit)
 static uint64_t
 epoch_at(uint64_t time_s)
 {
-	return hlc_from_ns(time_s * 1000000000);
+	return hlc_from_ns(time_s * SECOND_NS);
 }
 
 static void

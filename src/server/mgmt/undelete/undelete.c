@@ -9,6 +9,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "proto/msg.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/requests/requests.h"
@@ -241,7 +242,7 @@ expired_purge(struct mgmt *mgmt, const struct kept_id *id)
 void co_fn
 ms_kept_expire(struct mgmt *mgmt)
 {
-	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
+	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / MS_NS;
 	struct kept_id ids[EXPIRE_BATCH_NR];
 	uint32_t nr = now_ms >= mgmt->st->purge_due_ms ? expired_list(mgmt->st, now_ms, ids) : 0;
 

@@ -8,6 +8,7 @@
 #include "base/ids/dir_header.h"
 #include "base/hash.h"
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "proto/feature.h"
 #include "proto/leases.h"
 #include "proto/opcodes.h"
@@ -39,7 +40,7 @@ static int co_fn
 service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 {
 	uint64_t since_ns = d->since_ns, age_ns = xs_now_ns(svc->xs) - since_ns;
-	struct delegs_question q = {.age_ms = age_ns / MS,
+	struct delegs_question q = {.age_ms = age_ns / MS_NS,
 				    .map_ver = cont->pool->owners.confirm_ver};
 	int rc;
 
@@ -48,9 +49,9 @@ service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 	d->asking = true;
 	rc = svc->ops->sessions(svc->ops_arg, cont, &q);
 	d->asking = false;
-	age_ns %= SESSION_SILENT_MS * MS; /* a silent holder is fenced after that time */
-	d->ask_ns = xs_now_ns(svc->xs) + POLL_MS * MS / 2 +
-		    MIN(age_ns / 4, SESSION_SILENT_MS * MS - age_ns);
+	age_ns %= SESSION_SILENT_MS * MS_NS; /* a silent holder is fenced after that time */
+	d->ask_ns = xs_now_ns(svc->xs) + POLL_MS * MS_NS / 2 +
+		    MIN(age_ns / 4, SESSION_SILENT_MS * MS_NS - age_ns);
 	co_waitq_wake_all(&svc->delegs.released);
 	if (rc != 0 || domain_find(svc, cont, false)->since_ns != since_ns)
 		return -DER_AGAIN;
@@ -72,9 +73,9 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited, u
 	if (cont->pool->map_ns == 0 || unknown_kinds(NULL, cont, now_ns) == 0)
 		return 0;
 	while ((d = domain_find(svc, cont, true)) != NULL && d->asking && !d->asked) {
-		if (xs_now_ns(svc->xs) - now_ns >= DELEG_PATIENCE_MS * MS)
+		if (xs_now_ns(svc->xs) - now_ns >= DELEG_PATIENCE_MS * MS_NS)
 			return -DER_AGAIN;
-		co_waitq_wait(&svc->delegs.released, now_ns + DELEG_PATIENCE_MS * MS);
+		co_waitq_wait(&svc->delegs.released, now_ns + DELEG_PATIENCE_MS * MS_NS);
 	}
 	if (d == NULL)
 		return -DER_AGAIN;
@@ -114,7 +115,7 @@ void co_fn
 writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 {
 	struct obj_delegs *t = &svc->delegs;
-	uint64_t now_ns = xs_now_ns(svc->xs), heard_ns = deleg->until_ns - DELEG_LEASE_MS * MS;
+	uint64_t now_ns = xs_now_ns(svc->xs), heard_ns = deleg->until_ns - DELEG_LEASE_MS * MS_NS;
 	struct holder *h = deleg->holder;
 	struct delegs_question q = {.fence = h->session};
 	struct domain *d;
@@ -122,20 +123,21 @@ writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 	heard_ns = h->renewed_ns > heard_ns ? h->renewed_ns : heard_ns;
 	if (deleg->wanted_ns == 0)
 		deleg->wanted_ns = now_ns;
-	q.age_ms = (now_ns - deleg->wanted_ns) / MS;
-	q.only_overdue = now_ns - heard_ns <= DELEG_LEASE_MS * MS;
-	if ((q.only_overdue && q.age_ms < SESSION_SILENT_MS) || now_ns - h->asked_ns < ASK_MS * MS)
+	q.age_ms = (now_ns - deleg->wanted_ns) / MS_NS;
+	q.only_overdue = now_ns - heard_ns <= DELEG_LEASE_MS * MS_NS;
+	if ((q.only_overdue && q.age_ms < SESSION_SILENT_MS) ||
+	    now_ns - h->asked_ns < ASK_MS * MS_NS)
 		return;
 	/* A pause of this target is no silence of the holder. */
 	if (q.only_overdue)
 		h->silent_ns = now_ns - heard_ns;
-	else if (h->asked_ns > heard_ns && now_ns - h->asked_ns <= ASK_GAP_MS * MS)
+	else if (h->asked_ns > heard_ns && now_ns - h->asked_ns <= ASK_GAP_MS * MS_NS)
 		h->silent_ns += now_ns - h->asked_ns;
 	else if (h->asked_ns > heard_ns)
-		h->silent_ns += ASK_MS * MS;
+		h->silent_ns += ASK_MS * MS_NS;
 	else
-		h->silent_ns = DELEG_LEASE_MS * MS;
-	q.force = h->silent_ns >= SESSION_SILENT_MS * MS;
+		h->silent_ns = DELEG_LEASE_MS * MS_NS;
+	q.force = h->silent_ns >= SESSION_SILENT_MS * MS_NS;
 	h->asked_ns = now_ns;
 	if (svc->ops->sessions(svc->ops_arg, cont, &q) != 0)
 		return;
@@ -319,7 +321,7 @@ int co_fn
 changes_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	      const daos_key_t *dkey, uint64_t session)
 {
-	uint64_t number = svc->delegs.counter++, until_ns = xs_now_ns(svc->xs) + CHANGES_MS * MS;
+	uint64_t number = svc->delegs.counter++, until_ns = xs_now_ns(svc->xs) + CHANGES_MS * MS_NS;
 	struct obj_head fence = {.oid = head->oid, .shard = head->shard};
 	struct vos_cont *vos;
 	int rc;
@@ -418,7 +420,7 @@ release_await(struct obj_svc *svc, struct rpc_in *in)
 {
 	const uint64_t now_ns = xs_now_ns(svc->xs);
 
-	co_waitq_wait(&svc->delegs.released, now_ns + POLL_MS * MS);
+	co_waitq_wait(&svc->delegs.released, now_ns + POLL_MS * MS_NS);
 	in->held_ns[RPC_HELD_RECALL] += xs_now_ns(svc->xs) - now_ns;
 }
 
@@ -434,7 +436,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 				 .change = change,
 				 .of_names = may_change_names(in->opc, head),
 				 .of_data = change && may_change_data(in, head)};
-	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS;
+	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS_NS;
 	bool waited = false;
 	struct record *r;
 	int rc;
@@ -518,7 +520,7 @@ int co_fn
 delegs_recall(struct call *c, bool changes_array)
 {
 	struct obj_svc *svc = c->svc;
-	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS, unknown;
+	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS_NS, unknown;
 	int rc;
 
 	while ((rc = delegs_unknown(svc, c->cont, SESSION_MAY_CACHE, &unknown)) == 0) {

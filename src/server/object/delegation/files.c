@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/invariant.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/leases.h"
 #include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
@@ -320,7 +321,8 @@ home_open(struct call *c, struct record *r)
 		like.key = execution_key(like.key);
 	if (t->freed[slot] == file_hash(c)) {
 		c->rep.flags |= DELEG_FREED;
-		c->rep.age_ms = MIN((xs_now_ns(c->svc->xs) - t->freed_ns[slot]) / MS, UINT32_MAX);
+		c->rep.age_ms =
+		    MIN((xs_now_ns(c->svc->xs) - t->freed_ns[slot]) / MS_NS, UINT32_MAX);
 	}
 	return file_deleg_add(t, &like, xs_now_ns(c->svc->xs)) != NULL ? 0 : -DER_NOMEM;
 }
@@ -473,7 +475,7 @@ opens_renew(struct call *c)
 	if (htable_nr(&c->svc->delegs.file_grants) >= FILES_MANY)
 		return;
 	c->svc->delegs.renewed_ns = now_ns;
-	c->rep.age_ms = lost_ns != 0 ? MIN((now_ns - lost_ns) / MS, UINT32_MAX) : UINT32_MAX;
+	c->rep.age_ms = lost_ns != 0 ? MIN((now_ns - lost_ns) / MS_NS, UINT32_MAX) : UINT32_MAX;
 }
 
 static void

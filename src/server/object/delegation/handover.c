@@ -2,6 +2,7 @@
  * target has to wait for them to expire. */
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/dtx/dtx.h"
 #include "server/object/delegation/table.h"
 
@@ -25,7 +26,7 @@ holder_recall(struct obj_delegs *t, struct holder *h, uint64_t now_ns)
 int co_fn
 obj_delegs_hand_over(struct obj_svc *svc)
 {
-	uint64_t until_ns = xs_now_fresh_ns(svc->xs) + PATIENCE_MS * MS;
+	uint64_t until_ns = xs_now_fresh_ns(svc->xs) + PATIENCE_MS * MS_NS;
 	struct obj_delegs *t = &svc->delegs;
 
 	t->handing_over = true;
@@ -39,7 +40,7 @@ obj_delegs_hand_over(struct obj_svc *svc)
 			return 0;
 		if (now_ns >= until_ns)
 			return -DER_BUSY;
-		co_sleep_ns(POLL_MS * MS);
+		co_sleep_ns(POLL_MS * MS_NS);
 	}
 }
 
@@ -116,7 +117,7 @@ int co_fn
 obj_delegs_before_move(void *arg, struct pool_shard *pool)
 {
 	struct obj_svc *svc = arg;
-	uint64_t now_ns = xs_now_fresh_ns(svc->xs), until_ns = now_ns + PATIENCE_MS * MS;
+	uint64_t now_ns = xs_now_fresh_ns(svc->xs), until_ns = now_ns + PATIENCE_MS * MS_NS;
 
 	for (; move_is_near(pool, now_ns); now_ns = xs_now_fresh_ns(svc->xs)) {
 		struct deleg *left = pool_recall(&svc->delegs, pool, now_ns);
@@ -127,7 +128,7 @@ obj_delegs_before_move(void *arg, struct pool_shard *pool)
 			return -DER_AGAIN;
 		if (left != NULL && left->write)
 			writer_end(svc, left);
-		co_sleep_ns(POLL_MS * MS);
+		co_sleep_ns(POLL_MS * MS_NS);
 	}
 	return 0;
 }

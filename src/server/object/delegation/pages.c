@@ -6,6 +6,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
@@ -171,7 +172,7 @@ static int co_fn
 holders_tell(struct call *c, struct tell *tell)
 {
 	struct obj_delegs *t = &c->svc->delegs;
-	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS;
+	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS_NS;
 	bool is_awaited = true;
 
 	tell->domain = domain_find(c->svc, c->cont, false);

@@ -5,6 +5,7 @@
  */
 #include <sys/param.h>
 
+#include "base/time_units.h"
 #include "proto/leases.h"
 #include "server/dtx/dtx_group.h"
 #include "server/object/delegation/table.h"
@@ -21,7 +22,7 @@ since_loss(struct obj_svc *svc, const struct domain *d, uint64_t lost_ns)
 		return RECENTLY_LOST;
 	if (lost_ns == 0)
 		return KNOWN;
-	return d != NULL && d->opens_renewed_ns > lost_ns + LEASE_MS * MS ? KNOWN : UNCONFIRMED;
+	return d != NULL && d->opens_renewed_ns > lost_ns + LEASE_MS * MS_NS ? KNOWN : UNCONFIRMED;
 }
 
 static bool
@@ -83,10 +84,10 @@ opens_inquire(struct obj_svc *svc, struct cont_shard *cont, const struct obj_hea
 
 	if (d == NULL || asked_ns < d->opens_ask_ns)
 		return;
-	d->opens_ask_ns = asked_ns + ASK_MS * MS;
+	d->opens_ask_ns = asked_ns + ASK_MS * MS_NS;
 	if (svc->ops->sessions(svc->ops_arg, cont, &q) != 0 || q.opens_age_ms == UINT32_MAX)
 		return;
-	age_ns = LEASE_EXPIRED_MS((uint64_t)q.opens_age_ms) * MS;
+	age_ns = LEASE_EXPIRED_MS((uint64_t)q.opens_age_ms) * MS_NS;
 	d = domain_find(svc, cont, true);
 	if (d != NULL && age_ns < asked_ns)
 		d->opens_renewed_ns = MAX(d->opens_renewed_ns, asked_ns - age_ns);

@@ -3,6 +3,7 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/object/delegation/table.h"
 #include "server/object/directory/directory.h"
 
@@ -16,7 +17,7 @@ others_lately(const struct visits *v, uint64_t session, uint64_t now_ns)
 {
 	uint64_t ns = v->by == session ? v->other_ns : v->ns;
 
-	return ns != 0 && now_ns - ns < QUIET_MS * MS;
+	return ns != 0 && now_ns - ns < QUIET_MS * MS_NS;
 }
 
 static bool
@@ -129,7 +130,7 @@ give(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
 	deleg->write |= (m->flags & DELEG_WRITE) != 0;
 	deleg->files |= files;
 	deleg->grant = m->grant > deleg->grant ? m->grant : deleg->grant;
-	deleg->until_ns = now_ns + DELEG_LEASE_MS * MS;
+	deleg->until_ns = now_ns + DELEG_LEASE_MS * MS_NS;
 	deleg->holder->user = m->user;
 	deleg->holder->client = m->client;
 	INVARIANT(!record_is_held_by_others(r, c->session, UINT64_MAX, !deleg->write));
@@ -297,7 +298,7 @@ pages_get(struct call *c, struct record *home, uint64_t now_ns)
 static int co_fn
 entry_change_await(struct call *c)
 {
-	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS;
+	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS_NS;
 	daos_obj_id_t id = deleg_part_id(c->m.head.oid, "", 0);
 	const struct record *part;
 
@@ -306,7 +307,7 @@ entry_change_await(struct call *c)
 	       is_within(xs_now_ns(c->svc->xs), part->changes.ns, DELEG_PATIENCE_MS)) {
 		if (xs_now_ns(c->svc->xs) >= until_ns)
 			return -DER_AGAIN;
-		co_sleep_ns(MS / 2);
+		co_sleep_ns(MS_NS / 2);
 	}
 	return 0;
 }
@@ -461,7 +462,7 @@ wait_for_recall(struct call *c)
 	co_waitq_wake_all(&h->recalls); /* a session occupies one handler */
 	c->svc->delegs.waiter_nr++;
 	if (!h->news && !crowded && (c->m.flags & DELEG_AT_ONCE) == 0)
-		co_waitq_wait(&h->recalls, now_ns + DELEG_WAIT_MS * MS);
+		co_waitq_wait(&h->recalls, now_ns + DELEG_WAIT_MS * MS_NS);
 	c->svc->delegs.waiter_nr--;
 	(void)domain_find(c->svc, c->cont, false);
 	h->waiter_nr--;

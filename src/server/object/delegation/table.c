@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/invariant.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/leases.h"
 #include "server/dtx/dtx_group.h"
 
@@ -256,7 +257,7 @@ deleg_revoke(struct obj_delegs *t, struct deleg *deleg, uint64_t now_ns)
 static uint64_t
 deleg_until(const struct deleg *deleg)
 {
-	uint64_t ns = deleg->recalled ? 0 : deleg->holder->renewed_ns + DELEG_LEASE_MS * MS;
+	uint64_t ns = deleg->recalled ? 0 : deleg->holder->renewed_ns + DELEG_LEASE_MS * MS_NS;
 
 	return ns > deleg->until_ns ? ns : deleg->until_ns;
 }
@@ -359,7 +360,7 @@ holders_sweep(struct obj_delegs *t, uint64_t now_ns)
 {
 	struct holder *h = list_first(&t->by_renewal, struct holder, by_renewal);
 
-	if (h == NULL || now_ns - h->renewed_ns < 2 * MS * DELEG_LEASE_MS)
+	if (h == NULL || now_ns - h->renewed_ns < 2 * MS_NS * DELEG_LEASE_MS)
 		return;
 	list_del(&h->by_renewal);
 	list_push_back(&t->by_renewal, &h->by_renewal);
@@ -487,7 +488,7 @@ static bool
 domain_is_idle(const struct obj_svc *svc, const struct domain *d)
 {
 	return list_empty(&d->records) && list_empty(&d->holders) && !d->asking &&
-	       xs_now_ns(svc->xs) - d->since_ns > DOMAIN_IDLE_MS * MS;
+	       xs_now_ns(svc->xs) - d->since_ns > DOMAIN_IDLE_MS * MS_NS;
 }
 
 static struct domain *

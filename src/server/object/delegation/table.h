@@ -4,12 +4,11 @@
 #define SERVER_OBJ_DELEGS_TABLE_H
 
 #include "base/invariant.h"
+#include "base/time_units.h"
 #include "proto/deleg_proto.h"
 #include "proto/session.h"
 #include "server/object/delegation/exclusive.h"
 #include "server/object/obj_internal.h"
-
-#define MS 1000000ull
 
 /* For this long nobody else has changed, or used, what is granted. */
 enum { QUIET_MS = DELEG_DIR_WRITE_MS };
@@ -144,7 +143,7 @@ execution_key(uint64_t key)
 static inline bool
 is_within(uint64_t now_ns, uint64_t then_ns, uint64_t ms)
 {
-	return then_ns != 0 && now_ns - then_ns <= ms * MS;
+	return then_ns != 0 && now_ns - then_ns <= ms * MS_NS;
 }
 
 static inline uint64_t

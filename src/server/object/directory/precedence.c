@@ -11,9 +11,10 @@
 
 #include <daos_errno.h>
 
+#include "base/time_units.h"
 #include "server/object/directory/directory.h"
 
-enum { RESERVED_MIN_NS = 20000000, RESERVED_MAX_NS = 1000000000 };
+enum { RESERVED_MIN_NS = 20 * MS_NS, RESERVED_MAX_NS = SECOND_NS };
 
 static uint64_t
 key_of(const struct cont_shard *cont, daos_obj_id_t oid, const daos_key_t *dkey)

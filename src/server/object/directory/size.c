@@ -10,6 +10,7 @@
 #include <endian.h>
 #include <sys/param.h>
 
+#include "base/time_units.h"
 #include "proto/object/lock_defs.h"
 #include "server/object/directory/directory.h"
 #include "store/vos/io/vos_peek.h"
@@ -23,7 +24,7 @@ enum {
 	BODY_LEN_OFF = 72, /* in an inode (client/dfs/FORMAT.md) */
 	BUDGET_SHARE = 16, /* of each tier of a target */
 	BUDGET_MAX_BYTES = 256 << 20,
-	ADVICE_NS = 1000000000,
+	ADVICE_NS = SECOND_NS,
 };
 
 struct estimate {

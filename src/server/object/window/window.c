@@ -10,6 +10,7 @@
 #include <sys/param.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "server/dtx/dtx_group.h"
 #include "server/dtx/dtx_resolve.h"
 #include "server/dtx/dtx_vote.h"
@@ -81,7 +82,7 @@ remote_ask(const struct recipient *to, struct piece_state *ret_states)
 	struct rpc_call call = {.opc = OPC_OBJ_STAGED,
 				.body = &body,
 				.body_nr = 1,
-				.deadline_ns = xs_now_ns(dtx->xs) + DTX_ASK_MS * 1'000'000ull};
+				.deadline_ns = xs_now_ns(dtx->xs) + DTX_ASK_MS * MS_NS};
 	struct rpc_peer *peer;
 	struct codec_wr w;
 	int rc = dtx_peer(dtx, to->mailing->cont, to->target_id, &peer);

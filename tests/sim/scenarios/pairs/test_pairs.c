@@ -35,7 +35,7 @@
 #include "server/mgmt/leader/leader.h"
 #include "store/dev/mem.h"
 #include "stores.h"
-#include "trace.h"
+#include "trace/trace.h"
 
 enum {
 	SCM_BYTES = 16 << 20, /* per target */

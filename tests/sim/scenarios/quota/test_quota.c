@@ -15,13 +15,13 @@
 
 #include "base/ids/xsf.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "client/quota/quota.h"
 #include "cluster.h"
 #include "drives.h"
 
 enum { WRITERS_PER_CLIENT = 4, WRITE_BYTES = 96 << 10, COPIES_MAX = 3, FILE_LIMIT = 400 };
 enum { JOIN_ANSWER_MIN_BYTES = 300 };
-#define SECOND_NS 1000000000ull
 
 struct scene {
 	const char *label;

@@ -7,7 +7,7 @@
 #include "constants.h"
 #include "findings.h"
 #include "proto/feature.h"
-#include "trace.h"
+#include "trace/trace.h"
 
 enum { STEP_NR = 7, OPEN_POOL_MAX = 2, OUTAGE_MS = 8000, PAUSE_MS = 1500 };
 

@@ -25,6 +25,7 @@
 
 #include "base/code_probe.h"
 #include "base/hlc.h"
+#include "base/time_units.h"
 #include "proto/feature.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/id_use.h"
@@ -50,7 +51,7 @@ struct loss {
 static uint64_t
 epoch_of_ms(uint64_t ms)
 {
-	return hlc_from_ns(ms * 1000000);
+	return hlc_from_ns(ms * MS_NS);
 }
 
 /* Return the first map version whose writes the target may lack. */

@@ -1,8 +1,9 @@
 /* Calls that block hold up neither the event loop nor each other. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <semaphore.h>
 
+#include "base/time_units.h"
 #include "runtime/io_thread.h"
 
 enum { HUNG_NR = 100 }; /* more than stay when they are idle */
@@ -46,7 +47,7 @@ hang_and_release(void *arg)
 	co_group_init(&group);
 	for (int i = 0; i < HUNG_NR; i++)
 		assert_int_equal(co_group_spawn(&group, call_hang, gate), 0);
-	co_sleep_ns(1000000);
+	co_sleep_ns(MS_NS);
 	assert_int_equal(io_thread_call(await_all, gate), HUNG_NR);
 	assert_int_equal(group.running_nr, HUNG_NR);
 	for (int i = 0; i < HUNG_NR; i++)

@@ -1,5 +1,5 @@
 /* Callers share a run only if it began after their call, and never share a failure. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <daos_errno.h>
 

@@ -1,5 +1,5 @@
 /* File I/O of coroutines, on a temporary file. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The event loop: timers, sources, hooks, mailbox and sleep with real threads, fork. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <fcntl.h>
 #include <pthread.h>

@@ -206,8 +206,7 @@ cont_discard_or_destroy(struct target *t, const uuid_t pool, const uuid_t uuid, 
 	int rc = target_cont_conf(t, pool, uuid, &conf);
 
 	if (rc == -DER_NO_HDL)
-		return cont_tab_destroy(&t->conts, pool, uuid,
-					env_real_ns(t->engine->env) / 1000000);
+		return cont_tab_destroy(&t->conts, pool, uuid, env_real_ns(t->engine->env) / MS_NS);
 	if (rc == 0)
 		rc = cont_enter_known(&t->conts, pool, uuid, &cont);
 	if (rc != 0)

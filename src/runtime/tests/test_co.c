@@ -1,5 +1,5 @@
 /* Coroutines and what they wait with, on one xstream and the real clock. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Shared answers against their invariant, with random callers in virtual time. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <stdcountof.h>
 #include <stdlib.h>

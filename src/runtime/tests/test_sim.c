@@ -1,5 +1,5 @@
 /* The simulator's kernel: equal seeds give equal runs, time is virtual, deadlocks are found. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <stdio.h>
 #include <stdlib.h>

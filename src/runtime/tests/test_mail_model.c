@@ -11,7 +11,7 @@
  * What it does not show is reordering by compiler and processor: that is for ThreadSanitizer, in
  * test_xs.c.
  */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* Workers: every job runs once, nobody waits for one that has not begun, and no thread stays. */
-#include "runtime/test_support.h"
+#include "runtime/tests/test_support.h"
 
 #include <dirent.h>
 #include <pthread.h>
@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/os/cores.h"
+#include "base/time_units.h"
 #include "runtime/workers.h"
 
 enum { WORKER_NR = 3, JOB_NR = 40 };
@@ -211,7 +212,7 @@ await_one_of_two(void *arg)
 		workers_start(&jobs[i], increment, &runs[i]);
 	workers_await(&jobs[1]);
 	while (!workers_has_ended(&jobs[1]))
-		co_sleep_ns(1000000);
+		co_sleep_ns(MS_NS);
 	assert_false(workers_has_ended(&jobs[0]));
 	workers_finish(&jobs[0]);
 	assert_true(runs[0] == 1 && runs[1] == 1);
