@@ -236,16 +236,34 @@ job_array() { # the tasks of one user on one node
 	ended 4
 	echo one >&5
 	not flock -n "$dir/log" true
-	exec 5>&- 5>>"$dir/log"
 	local serving=2 other=3
 	task_processes 2 | xargs -I{} cat /proc/{}/comm | grep -x dfuse || serving=3 other=2
 	eventually killed $serving
 	echo two >&5
+	not flock -n "$dir/log" true
 	exec 5>&-
 	[ "$(xargs <"$dir/log")" = "one two" ]
 	task $other clean-dfuse.sh
 	[ -z "$(mounts_below "/tmp/$pool")" ]
 	ended $other
+
+	# Two of three tasks are warned. The third keeps its delayed writes, and they keep their shares.
+	serves() { task_processes "$1" | xargs -I{} cat /proc/{}/comm | grep -x "${2:-dfuse}"; }
+	for id in 11 12 13; do task $id launch-dfuse.sh --write-behind=on; done
+	exec 5>"$dir/delayed"
+	flock 5
+	echo one >&5
+	{ task_processes 11; task_processes 12; } | xargs kill -TERM
+	eventually serves 13
+	eventually serves 11 dfuse-standby
+	eventually killed 12
+	echo two >&5
+	exec 5>&-
+	task 13 clean-dfuse.sh
+	[ "$(xargs <"$dir/delayed")" = "one two" ]
+	task 11 clean-dfuse.sh
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+	ended 11
 
 	task 6 launch-dfuse.sh
 	eventually killed 6

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "client/core/agent.h"
@@ -27,6 +28,8 @@
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/hold_report.h"
+#include "proto/hold_time.h"
+#include "proto/session.h"
 
 enum {
 	AGENT_VERSION = 1,
@@ -375,6 +378,26 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 	if (!only_try && (err != 0 || rep->status != 0))
 		log_warn("the agent at %s does not watch a handle of this process: %s", path,
 			 err != 0 ? strerror(err) : rep->error);
+	agent__response__free_unpacked(rep, NULL);
+}
+
+void
+dc_session_hold_for(const uuid_t cont, uint64_t session, uint32_t seconds)
+{
+	Agent__Request req = AGENT__REQUEST__INIT;
+	Agent__Response *rep = NULL;
+	char path[PATH_MAX];
+	uuid_t uuid;
+	int fd = -1;
+
+	session_uuid(cont, session, uuid);
+	req.version = AGENT_VERSION;
+	req.method = AGENT_HOLD;
+	req.handle = msg_uuid(uuid);
+	if (agent_socket_path(path, sizeof(path)) == 0)
+		(void)agent_exchange(path, &req, HOLD_TIMEOUT_MS, &fd, &rep);
+	if (fd >= 0 && !hold_limit_set(fd, HOLD_TIMES_OFF + time(NULL) + seconds))
+		close(fd);
 	agent__response__free_unpacked(rep, NULL);
 }
 

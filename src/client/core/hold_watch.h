@@ -13,6 +13,9 @@ __attribute__((visibility("default"))) void dc_holds_watch(bool (*fn)(const void
 /* Return the hold of a session of this process, as fn has got it; or NULL. */
 __attribute__((visibility("default"))) const void *dc_session_hold(daos_handle_t coh,
 								   uint64_t token);
+/* Hold a session of this node for so long, or until this process ends. It needs no daos_init(). */
+__attribute__((visibility("default"))) void dc_session_hold_for(const uuid_t cont, uint64_t session,
+								uint32_t seconds);
 /* Has this process gone on without a hold, because the agent did not answer? */
 __attribute__((visibility("default"))) bool dc_holds_missed(void);
 

@@ -72,11 +72,17 @@ append_guarded(void *arg)
 	dfs_t *dfs = mount_dfs(a->mount, (struct spot){.fd = a->t->fd});
 	struct il_object object;
 	dfs_obj_t *named = NULL;
-	/* dfuse refuses the next request after a fence, so this is no later holder's session. */
-	const uint64_t session = dfs != NULL ? m->state->lock_session : 0;
+	uint64_t session;
 
-	if (dfs == NULL || ioctl(a->t->fd, IL_IOC_DESCRIBE, &object) != 0)
+	if (dfs == NULL)
 		return;
+	/* dfuse refuses the next request after a fence, so this is no later holder's session. A
+	 * successor may have moved the locks to another one before it answers. */
+	do {
+		session = m->state->lock_session;
+		if (ioctl(a->t->fd, IL_IOC_DESCRIBE, &object) != 0)
+			return;
+	} while (session != 0 && m->state->lock_session != 0 && session != m->state->lock_session);
 	a->ino = object.ino;
 	a->permit = write_permit(m);
 	/* Only the owner's handles can join the mount's session. */

@@ -4,7 +4,7 @@
 
 default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump
-full_tests takeover_hidden_effects
+full_tests takeover_hidden_effects takeover_slow takeover_contested_locks
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
@@ -25,9 +25,9 @@ has_lines() { [ "$(wc -l <"$1")" -ge "$2" ] || [ -e stop ]; }
 advance() { eventually has_lines "$1" $(($(wc -l <"$1") + 2)); }
 is_blocked() { [ "$(cat "/proc/$1/wchan")" = request_wait_answer ]; }
 
-locks_survive() { # locks_survive CONTAINER: $m is its mount
+locks_survive() { # locks_survive CONTAINER [ACTION]: $m is its mount
 	local pid waiter other=$m.other
-	mkdir "$other"
+	mkdir -p "$other"
 	dfuse -m "$other" --pool tank --cont "$1"
 	pid=$(server)
 	exec 7>"$m/locked"
@@ -35,8 +35,8 @@ locks_survive() { # locks_survive CONTAINER: $m is its mount
 	flock "$m/locked" cat "$m/locked" >waited 7>&- &
 	waiter=$!
 	eventually is_blocked "$waiter"
-	replace
-	[ "$(server)" = "$pid" ]
+	"${2:-replace}"
+	[ -n "${2:-}" ] || [ "$(server)" = "$pid" ]
 	fails_with 'failed to get lock' flock --verbose -n "$other/locked" true
 	fails_with 'failed to get lock' flock --verbose -n "$m/locked" true
 	echo last >&7
@@ -77,17 +77,70 @@ fcntl.flock(fd, fcntl.LOCK_UN)' "$m/file" &
 	kill "-$1" "$pid"
 	signal_engines CONT
 	eventually not test -e "/proc/$pid/exe"
-	wait $! || true # its lock has ended with dfuse
+	wait $!
 	[ "$(wc -c <"$m/file")" = $((1 << 20)) ]
 	rm dumped.go dumped.ready
 	unmount "$m"
 }
 
-takeover_locks() { # a replacement keeps the process id, locks and their waiters; the last dfuse closes the container
+takeover_locks() { # locks and their waiters go on, and a replacement keeps the process id; the last dfuse closes the container
 	mount_at locks
 	locks_survive locks
+	locks_survive locks crash
 	unmount "$m"
 	daos container destroy tank locks
+}
+
+slow_crash() { # slow_crash COMMAND...: it runs while the successor stands still. Then the holder of a lock writes.
+	local keeper
+	rm -f go
+	(exec 7>"$m/locked" && flock 7 && mkfifo go && read -r <go && echo late >&7) &
+	eventually test -p go
+	keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
+	signal_engines STOP
+	kill -KILL "$(server)"
+	eventually pgrep -f "^dfuse-locks $m"
+	kill -STOP "$keeper"
+	signal_engines CONT
+	"$@"
+	kill -CONT "$keeper"
+	echo >go
+}
+takeover_slow() { # locks wait for a successor for longer than the service keeps a session that nobody holds, but not for ever
+	mount_at slow
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont slow
+	slow_crash not flock -w 6 "$m.other/locked" true
+	wait $!
+	[ "$(cat "$m.other/locked")" = late ]
+	slow_crash flock -w 60 "$m.other/locked" true
+	not wait $!
+	[ ! -s "$m.other/locked" ]
+	unmount "$m.other"
+	unmount "$m"
+}
+
+takeover_contested_locks() { # two nodes count under locks of every kind, and one loses its dfuse again and again
+	local kind dir programs=()
+	mount_at contested
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont contested
+	rm -f stop
+	for kind in flock lockf sqlite; do
+		for dir in "$m" "$m/." "$m.other"; do
+			python3 "$root/tests/cluster/programs/counting.py" $kind "$dir/$kind" >>"counted.$kind" &
+			programs+=($!)
+		done
+	done
+	for _ in {1..8}; do
+		for kind in flock lockf sqlite; do advance "counted.$kind"; done
+		crash
+	done
+	touch stop
+	for program in "${programs[@]}"; do wait "$program"; done
+	for kind in flock lockf sqlite; do sort -n "counted.$kind" | cmp - <(seq "$(wc -l <"counted.$kind")"); done
+	unmount "$m.other"
+	unmount "$m"
 }
 
 takeover_libraries() { # the successor runs nothing of the installation that the mount's environment names
@@ -251,10 +304,12 @@ takeover_hidden_effects() { # another node changes the name again before the cal
 	unmount "$m"
 }
 
-takeover_losses() { # after a crash, only descriptors that had locks or delayed writes fail
+takeover_losses() { # after a crash with a late keeper, only descriptors that had locks or delayed writes fail
 	mount_at losses --write-behind=on
-	python3 - "$m" "$(server)" <<-'PY'
-		import errno, fcntl, os, sys
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont losses
+	python3 - "$m" "$(server)" "$(pgrep -P "$(server)" -x dfuse-keeper)" <<-'PY'
+		import errno, fcntl, os, signal, sys
 		os.chdir(sys.argv[1])
 		synced, locked, delayed = (os.open(name, os.O_CREAT | os.O_RDWR) for name in ("synced", "locked", "delayed"))
 		os.write(synced, b"one")
@@ -262,8 +317,13 @@ takeover_losses() { # after a crash, only descriptors that had locks or delayed 
 		fcntl.lockf(locked, fcntl.LOCK_EX)
 		os.pwrite(synced, b"one", 0)  # under the lock, and nobody else changes it
 		os.fsync(synced)
+		other = os.open(sys.argv[1] + ".other/locked", os.O_RDWR)
 		os.write(delayed, b"lost")
+		os.kill(int(sys.argv[3]), signal.SIGSTOP)
 		os.kill(int(sys.argv[2]), 9)
+		fcntl.lockf(other, fcntl.LOCK_EX)
+		os.close(other)
+		os.kill(int(sys.argv[3]), signal.SIGCONT)
 		for fd in locked, delayed:
 		    try:
 		        os.fsync(fd)
@@ -281,6 +341,7 @@ takeover_losses() { # after a crash, only descriptors that had locks or delayed 
 		assert open("synced").read() == "one two"
 		fcntl.lockf(os.open("locked", os.O_RDWR), fcntl.LOCK_EX)
 	PY
+	unmount "$m.other"
 	kill_mount "$(server)"
 	fails_with connect stat -f "$m" # aborted, or not connected
 	fusermount3 -uz "$m"

@@ -588,20 +588,13 @@ class Takeover(Case):
         self.kill(command)
         self.start(command)
 
-    def check(self, locked=True):
+    def check(self):
         self.count += 1
-        if not locked:  # A process that has lost a lock changes nothing until it has closed that descriptor.
-            for fd in (self.locked, self.plain):
-                self.fails(errno.EIO, os.write, fd, b"late")
-            os.dup2(self.plain, self.locked)
         os.pwrite(self.plain, b"x" * self.count, 0)
         self.assertEqual(Path(f"mnt/{self.name}.plain").read_bytes(), b"x" * self.count)
         with open(f"mnt/{self.name}") as other:
-            if locked:
-                self.fails(errno.EWOULDBLOCK, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                os.write(self.locked, b"delayed")
-            else:
-                fcntl.flock(other, fcntl.LOCK_EX)
+            self.fails(errno.EWOULDBLOCK, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            os.write(self.locked, b"delayed")
 
     def test_upgrades(self):
         self.check()
@@ -659,15 +652,14 @@ class Takeover(Case):
         self.check()
         self.start("node")
         for _ in range(2):
+            os.fsync(self.locked)
             self.kill("mounts")
-            self.check(locked=False)
+            self.check()
             self.start("mounts")
             self.served_by("mounts")
-            os.close(self.locked)
-            self.locked = os.open(self.pod / self.name, os.O_RDWR)
-            fcntl.flock(self.locked, fcntl.LOCK_EX)
+        os.fsync(self.locked)
         os.kill(eventually(lambda: dfuses(self.containers["mounts"]))[0], signal.SIGKILL)
-        self.check(locked=False)
+        self.check()
 
     def test_successor_killed(self):
         """It dies while it waits for its predecessor, and so before it has a keeper."""
@@ -676,7 +668,7 @@ class Takeover(Case):
         self.containers["mounts"].kill()
         os.kill(eventually(lambda: dfuses(self.containers["node"]))[0], signal.SIGKILL)
         self.kill("mounts")
-        self.check(locked=False)
+        self.check()
         self.start("mounts")
 
     def test_open_after_unstaging(self):
@@ -717,7 +709,7 @@ class Takeover(Case):
             self.release(f"tank/{name}", name, f"{name} pod")
         self.start("mounts")
         self.upgrade("node")
-        self.check(locked=False)
+        self.check()
 
     def test_snapshot_destroyed(self):
         daos("container", "create", "--type=POSIX", "tank", "scheduled")
@@ -766,9 +758,10 @@ class Takeover(Case):
         self.check()
 
     def test_change_under_way(self):
-        """A successor cannot tell whose change it is. The process may make none until it has closed the descriptor of its lost lock."""
+        """The keeper is late, and a successor cannot tell whose change it is. The process may make none until it has closed the descriptor of its lost lock."""
         os.pwrite(self.plain, bytes(MIB), 0)
         dfuse, = dfuses(self.containers["mounts"])
+        keeper = int(subprocess.check_output(["pgrep", f"-P{dfuse}", "-x", "dfuse-keeper"]))
         engines = [int(pid) for pid in os.environ["ENGINES"].split()]
         with open(f"mnt/{self.name}.plain", "rb", 0) as other, ThreadPoolExecutor() as pool:
             for pid in engines:
@@ -779,7 +772,11 @@ class Takeover(Case):
             for pid in engines:
                 os.kill(pid, signal.SIGCONT)
             eventually(lambda: os.pread(other.fileno(), 9, 0) == b"under way")
+            os.kill(keeper, signal.SIGSTOP)
             os.kill(dfuse, signal.SIGKILL)
+            with open(f"mnt/{self.name}") as taker:
+                fcntl.flock(taker, fcntl.LOCK_EX)
+            os.kill(keeper, signal.SIGCONT)
             write.exception()
         self.fails(errno.EIO, (self.pod / f"{self.name}.plain").write_text, "again")
         self.assertIn(f"{self.name}'; close that file", (self.dir / "mounts.log").read_text())

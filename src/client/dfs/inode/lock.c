@@ -185,7 +185,10 @@ merge_send(struct locking *l, struct lock_req *req)
 			return ENOLCK;
 		l->other = lock_of(&rep.other);
 		req->fenced = le64toh(rep.other.session);
-		rc = rep.result == LOCK_HELD ? EAGAIN : holder_remove(l->obj->dfs, l, req->fenced);
+		/* The target may not know yet that a former session of this mount has ended. */
+		rc = rep.result == LOCK_HELD && rep.other.mount != req->wanted.mount
+			 ? EAGAIN
+			 : holder_remove(l->obj->dfs, l, req->fenced);
 		if (rc != 0)
 			break;
 	}

@@ -11,7 +11,6 @@
  */
 #include "posix/fuse/ops/kept_locks.h"
 
-#include <fcntl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -47,14 +46,6 @@ keep_contended(struct node *n)
 
 /* --- the time limit (proto/hold_time.h) --- */
 
-static bool
-bytes_lock(int fd, short type, off_t start, off_t end)
-{
-	const struct flock lock = {.l_type = type, .l_start = start, .l_len = end - start};
-
-	return fcntl(fd, F_OFD_SETLK, &lock) == 0;
-}
-
 static void
 limit_set_locked(struct keeping *k, bool limited)
 {
@@ -63,9 +54,7 @@ limit_set_locked(struct keeping *k, bool limited)
 
 	if (limit == k->limit || k->lapsed == k->session)
 		return;
-	done = limited ? bytes_lock(k->hold_fd, F_RDLCK, HOLD_TIMES_OFF, limit + 1) &&
-			     bytes_lock(k->hold_fd, F_UNLCK, 0, HOLD_TIMES_OFF)
-		       : bytes_lock(k->hold_fd, F_RDLCK, 0, 1);
+	done = hold_limit_set(k->hold_fd, limit);
 	if (k->limit != 0 && (!done || HOLD_TIMES_OFF + time(NULL) > k->limit))
 		k->lapsed = k->session;
 	k->limit = done ? limit : 0;

@@ -44,6 +44,7 @@ struct lock {
 	struct dfs_range_lock range;
 	uint64_t owner;
 	struct handle *handle;
+	struct saved_lock *saved; /* or NULL */
 };
 
 /* Whoever has set busy may read and change the rest. */
@@ -75,6 +76,8 @@ struct waiter {
 void
 locks_free(struct locks *locks)
 {
+	for (uint32_t i = 0; locks != NULL && i < locks->nr; i++)
+		record_free(locks->v[i].saved);
 	if (locks != NULL)
 		free(locks->v);
 	free(locks);
@@ -90,10 +93,28 @@ whole_set(struct node *n, struct locks *locks, struct dfs_range_lock whole)
 		keep_end(n);
 }
 
-/* It takes next. */
+/* Give each lock of next a record. Those of the other locks are then without `local`. */
+static void
+locks_save(const struct locks *locks, const struct locks *next)
+{
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		if (l->saved != NULL)
+			l->saved->head.local = NULL;
+	for (struct lock *l = next->v; l < next->v + next->nr; l++)
+		l->saved =
+		    l->handle == NULL
+			? NULL
+			: lock_record(l->saved, &(struct saved_lock){.fh = l->handle->fh,
+								     .owner = l->owner,
+								     .session = locks->session,
+								     .range = l->range});
+}
+
+/* It takes next. A handle has records for as long as it is saved as having locks. */
 static void
 locks_replace(struct node *n, struct locks *locks, const struct locks *next)
 {
+	locks_save(locks, next);
 	dfuse_lock(n->vol->d);
 	node_lock(n);
 	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
@@ -115,6 +136,9 @@ locks_replace(struct node *n, struct locks *locks, const struct locks *next)
 	bypass_locks_changed_locked(n);
 	node_unlock(n);
 	dfuse_unlock(n->vol->d);
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		if (l->saved != NULL && l->saved->head.local == NULL)
+			record_free(l->saved);
 	free(locks->v);
 	locks->v = next->v;
 	locks->nr = next->nr;
@@ -443,29 +467,40 @@ locks_change(struct handle *h, struct locks *locks, struct locks *next,
 /* --- takeovers --- */
 
 int
-locks_save(const struct handle *h)
+locks_store(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *v, uint32_t nr)
 {
-	const struct locks *locks = h->node->opened->locks;
+	const struct locks all = {.v = calloc(nr, sizeof(*all.v)), .nr = nr};
+	int rc = ENOMEM;
 
-	for (uint32_t i = 0; locks != NULL && i < locks->nr; i++) {
-		struct saved_lock *s;
+	for (uint32_t i = 0; all.v != NULL && i < nr; i++)
+		all.v[i].range = v[i];
+	if (all.v != NULL)
+		rc = store(obj, &(struct locks){.session = session}, &all, NULL, NULL);
+	free(all.v);
+	return rc;
+}
 
-		if (locks->v[i].handle != h || locks->session != h->node->vol->saved->lock_session)
-			continue;
-		s = record_alloc(sizeof(*s));
-		if (s == NULL)
-			return ENOMEM;
-		s->fh = h->fh;
-		s->owner = locks->v[i].owner;
-		s->session = locks->session;
-		s->range = locks->v[i].range;
-		s->head.kind = RECORD_LOCK;
-	}
-	return 0;
+/* A successor repeats an unanswered request. One that weakens an exclusive lock and also wants
+ * further bytes may then be refused, although the first attempt has let other nodes in. While such
+ * a request runs, the records of that lock therefore name no session. */
+static void
+weakened_mark(const struct locks *locks, const struct lock *wanted, uint64_t session)
+{
+	uint64_t missing = wanted->range.last - wanted->range.first + 1;
+
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		if (l->owner == wanted->owner && l->range.is_flock == wanted->range.is_flock &&
+		    touches(&l->range, &wanted->range))
+			missing -= MIN(l->range.last, wanted->range.last) + 1 -
+				   MAX(l->range.first, wanted->range.first);
+	for (const struct lock *l = locks->v; missing > 0 && l < locks->v + locks->nr; l++)
+		if (l->owner == wanted->owner && l->saved != NULL && !wanted->range.exclusive &&
+		    dfs_locks_conflict(&l->range, &wanted->range))
+			l->saved->session = session;
 }
 
 int
-lock_resume(struct handle *h, const struct saved_lock *s)
+lock_resume(struct handle *h, struct saved_lock *s)
 {
 	struct opened *o = h->node->opened;
 	struct lock *v;
@@ -480,7 +515,8 @@ lock_resume(struct handle *h, const struct saved_lock *s)
 	v = reallocarray(o->locks->v, o->locks->nr + 1, sizeof(*v));
 	if (v == NULL)
 		return ENOMEM;
-	v[o->locks->nr++] = (struct lock){.range = s->range, .owner = s->owner, .handle = h};
+	v[o->locks->nr++] =
+	    (struct lock){.range = s->range, .owner = s->owner, .handle = h, .saved = s};
 	o->locks->v = v;
 	o->lock_session = o->locks->session = s->session;
 	if (s->range.closing)
@@ -722,9 +758,12 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		r->owner = blocker->owner;
 		r->other = blocker->range;
 		rc = EAGAIN;
-	} else if ((rc = whole_take(h, locks, wanted)) == EAGAIN &&
-		   (rc = locks_after(locks, *wanted, true, &next)) == 0) {
-		rc = locks_change(h, locks, &next, &wanted->range, &r->other);
+	} else {
+		weakened_mark(locks, wanted, 0);
+		if ((rc = whole_take(h, locks, wanted)) == EAGAIN &&
+		    (rc = locks_after(locks, *wanted, true, &next)) == 0)
+			rc = locks_change(h, locks, &next, &wanted->range, &r->other);
+		weakened_mark(locks, wanted, locks->session);
 	}
 	if (rc == 0)
 		locks->pid = (pid_t)wanted->range.pid;

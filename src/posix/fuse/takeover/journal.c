@@ -129,11 +129,13 @@ device_send(uint64_t unique, int code, const void *body, size_t bytes)
 	return device_write(state_get()->device_fd, iov, 2) >= 0;
 }
 
-/* Nobody would hear of a failed release, and a replacement leaves those that wait for locks. */
+/* Nobody would hear of a failed release, and a replacement leaves those that wait for locks. The
+ * state may still have a lock that a request has given up. */
 static bool
 is_replayed(uint32_t opcode)
 {
-	return opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR || opcode == FUSE_SETLKW;
+	return opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR || opcode == FUSE_SETLKW ||
+	       opcode == FUSE_SETLK || opcode == FUSE_FLUSH;
 }
 
 void

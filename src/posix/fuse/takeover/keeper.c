@@ -146,6 +146,20 @@ descriptors_limit(bool now)
 }
 
 void
+descriptors_close(void)
+{
+	descriptors_limit(true);
+	close(state_fd());
+	close(state_get()->device_fd);
+}
+
+void
+command_exec(const char *program)
+{
+	execv(program, command.words);
+}
+
+void
 successor_exec(const char *program, enum dfuse_role role)
 {
 	char text[32];
@@ -155,7 +169,7 @@ successor_exec(const char *program, enum dfuse_role role)
 		close(state_get()->device_fd);
 	snprintf(text, sizeof(text), "%d,%d", role, state_fd());
 	if (setenv(STATE_VARIABLE, text, 1) == 0)
-		execv(program, command.words);
+		command_exec(program);
 	snprintf(state_get()->reason, REASON_BYTES, "cannot run %.300s: %s", program,
 		 strerror(errno));
 }
@@ -208,9 +222,14 @@ death_await(pid_t parent)
 	       (sigwaitinfo(&all, &info) != DEATH_SIGNAL || info.si_pid != parent))
 		;
 	prctl(PR_SET_PDEATHSIG, 0);
-	for (int ms = 0; getppid() == parent && ms < THREADS_WAIT_MS; ms++)
-		poll(NULL, 0, 1);
 	sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
+static void
+threads_await(pid_t parent)
+{
+	for (int ms = 0; parent != 0 && getppid() == parent && ms < THREADS_WAIT_MS; ms++)
+		poll(NULL, 0, 1);
 }
 
 static bool
@@ -252,6 +271,9 @@ keep(pid_t parent, bool hard)
 	while (next == 0) {
 		if (parent != 0)
 			death_await(parent);
+		if (state_get()->keeper == getpid() && state_get()->failure_nr == 0)
+			sessions_hold();
+		threads_await(parent);
 		if (!is_needed(hard))
 			return;
 		parent = getpid();

@@ -30,7 +30,8 @@ enum {
 	AT_ONCE = 16,
 };
 
-static int heir = -1; /* the socket of the standby that is to inherit the mount */
+static int heir = -1;    /* the socket of the standby that is to inherit the mount */
+static bool is_relieved; /* that standby has asked for it, so this job has not left */
 
 /* Another process starts the successor, so there is no trial and no way back. */
 static bool
@@ -276,7 +277,10 @@ leave(struct dfuse *d, const char *program)
 {
 	const char *reason;
 
-	if (program[0] == STANDBY_INHERITS && (heir = standby_connect(program + 1)) < 0)
+	is_relieved = program[0] == STANDBY_RELIEVES;
+	if (is_relieved && !is_warned(getpid()))
+		return "its job is not ending";
+	if (program[0] != '/' && (heir = standby_connect(program + 1)) < 0)
 		return "dfuse cannot reach the standby";
 	reason = way_make(d, program);
 	if (reason != NULL && heir >= 0) {
@@ -327,13 +331,12 @@ loss_save(struct node *n, void *arg)
 }
 
 static void
-handle_and_locks_save(struct handle *h, void *clean)
+handle_save(struct handle *h, void *arg)
 {
 	/* A crash at this moment would have found the same. */
 	INVARIANT(fh_record(h->fh) != NULL && fh_record(h->fh)->flags == h->flags);
 	INVARIANT(fh_record(h->fh)->locked || !h->holder.keeps);
 	handle_save_locked(h);
-	*(bool *)clean &= locks_save(h) == 0;
 }
 
 /* exec() would wait for ever for a thread whose notification waits for an unread request. The
@@ -341,23 +344,24 @@ handle_and_locks_save(struct handle *h, void *clean)
 void
 replace_finish(struct dfuse *d)
 {
-	bool clean = true;
 	pid_t keeper;
 
 	if (d->loss_nr > 0)
 		nodes_visit(d, loss_save, NULL);
-	handles_visit(d, handle_and_locks_save, &clean);
+	handles_visit(d, handle_save, NULL);
 	if (passes_on()) {
 		keeper_appoint(0);
 		state_get()->clean =
-		    descriptors_send(heir >= 0 ? heir : STDIN_FILENO, NEWS_LEAVING) && clean;
+		    descriptors_send(heir >= 0 ? heir : STDIN_FILENO, NEWS_LEAVING);
+		if (is_relieved)
+			standby_leave_behind();
 		supervisor_takes_over();
 		_exit(0);
 	}
 	keeper = keeper_fork(&d->conf);
 	if (keeper != 0)
 		keeper_appoint(keeper);
-	state_get()->clean = clean && keeper != 0;
+	state_get()->clean = keeper != 0;
 	for (int ms = 0; d->notice_nr > 0 && ms < NOTIFIERS_MS; ms++)
 		poll(NULL, 0, 1);
 	if (d->notice_nr == 0)

@@ -40,24 +40,13 @@ volumes_resume(struct dfuse *d)
 			s->head.local = snapdir_resume(volume_at(s->base), s);
 }
 
-/* The fence keeps a dead predecessor's last writes from arriving after the next holder's. */
 static void
-sessions_resume(struct dfuse *d)
+volumes_adopt(struct dfuse *d)
 {
-	bool clean = state_get()->clean;
-
-	list_for_each_entry (vol, struct volume, link, &d->volumes) {
-		uint64_t session = vol->saved->lock_session;
-		bool keeps = clean && vol->inherited;
-
+	list_for_each_entry (vol, struct volume, link, &d->volumes)
 		if (vol->inherited)
 			dc_cont_adopt(vol->coh, vol != d->home || d->conf.read_handles == NULL,
-				      keeps ? session : 0);
-		if (!keeps && session != 0)
-			dc_session_fence(vol->coh, session, true);
-		vol->saved->lock_session = keeps ? session : 0;
-		vol->lock_session = vol->saved->lock_session;
-	}
+				      state_get()->clean ? vol->saved->lock_session : 0);
 }
 
 /* No keeper may be left that would return to the earlier release. After a failure, `dmg pool
@@ -119,12 +108,11 @@ has_lost_changes(const struct saved_node *s)
 static void
 handle_judge(struct saved_handle *s, const struct node *n)
 {
-	bool writes = (s->flags & O_ACCMODE) != O_RDONLY && has_lost_changes(n->saved);
-
-	if (s->loss != LOST_NOTHING || !(writes || (s->locked && !state_get()->clean)))
+	if ((s->flags & O_ACCMODE) == O_RDONLY || !has_lost_changes(n->saved) ||
+	    s->loss == LOST_WRITES)
 		return;
 	s->err = EIO;
-	s->loss = writes ? LOST_WRITES : LOST_LOCKS;
+	s->loss = LOST_WRITES;
 }
 
 static int
@@ -167,15 +155,11 @@ locks_resume(void)
 	struct saved_lock *s = NULL;
 	int rc = 0;
 
-	while (rc == 0 && state_get()->clean && (s = record_next(s, RECORD_LOCK)) != NULL)
-		if (fh_object(s->fh) != NULL)
-			rc = lock_resume(fh_object(s->fh), s);
-	if (rc != 0)
-		return rc;
-	state_get()->clean = false;
-	while ((s = record_next(s, RECORD_LOCK)) != NULL)
-		record_free(s);
-	return 0;
+	while (rc == 0 && (s = record_next(s, RECORD_LOCK)) != NULL)
+		rc = lock_resume(fh_object(s->fh), s);
+	if (rc == 0)
+		state_get()->clean = false;
+	return rc;
 }
 
 /* Put the path that the records give at the end of buf. */
@@ -274,12 +258,14 @@ mount_resume(struct dfuse *d)
 	int rc;
 
 	volumes_resume(d);
-	sessions_resume(d);
+	volumes_adopt(d);
 	if (dc_holds_missed()) /* the predecessor's holds are about to end */
 		successor_fail(d, "the agent has not answered");
 	rc = nodes_resume();
-	if (rc == 0)
-		rc = handles_resume(d);
+	if (rc != 0)
+		return rc;
+	sessions_resume(d);
+	rc = handles_resume(d);
 	if (rc == 0)
 		rc = locks_resume();
 	if (rc != 0)

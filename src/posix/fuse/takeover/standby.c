@@ -1,9 +1,11 @@
 /* A standby keeps a job's mount alive when the job that has been serving it ends (README.md). */
+#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
@@ -15,10 +17,12 @@
 #include "posix/fuse/takeover/takeover.h"
 
 #define NAME_VARIABLE "DFUSE_STANDBY"
+#define WARNED_PREFIX "warned-" /* of the name of a standby that a relieved dfuse has left */
 
 enum {
 	LOOK_MS = 1000, /* a killed dfuse may keep a thread until its successor serves */
 	START_POLL_MS = 20,
+	YIELD_NR = 10,   /* such polls, for which a warned standby leaves the mount to others */
 	FAILURE_MAX = 3, /* a keeper that has ended after more has given up */
 };
 
@@ -83,32 +87,85 @@ inheritance_keep(int from)
 	close(from);
 }
 
+/* The scripts lock the parent of the mount point while they join or leave. */
 static void
-stand_by(const struct dfuse_conf *conf, int listener)
+relief_start(const char *name, int listener)
+{
+	const char *mountpoint = state_get()->mountpoint;
+	struct statfs unused;
+	char path[PATH_MAX];
+	const int parent = open(dirname(memcpy(path, mountpoint, PATH_MAX)), O_RDONLY | O_CLOEXEC);
+
+	if ((parent < 0 || flock(parent, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) &&
+	    fork() == 0) {
+		close(state_get()->device_fd);
+		close(listener);
+		if (setenv(NAME_VARIABLE, name, 1) == 0 &&
+		    replace_ask(mountpoint, STANDBY_RELIEVES) == 0)
+			statfs(mountpoint, &unused);
+		_exit(0);
+	}
+	if (parent >= 0)
+		close(parent);
+}
+
+void
+standby_leave_behind(void)
+{
+	char name[64];
+
+	snprintf(name, sizeof(name), WARNED_PREFIX "%d-%llu", (int)getpid(),
+		 (unsigned long long)dfuse_now_ns());
+	if (fork() != 0)
+		return;
+	descriptors_close();
+	if (setenv(NAME_VARIABLE, name, 1) == 0)
+		command_exec(state_get()->program);
+	_exit(1);
+}
+
+/* Returns the successor's id, 0 if the mount needs none from this standby, or -1. */
+static pid_t
+successor_start(const struct dfuse_conf *conf)
+{
+	struct state *state = state_get();
+	pid_t keeper = state->keeper, pid;
+
+	if ((keeper != 0 && main_thread_runs(keeper)) || state_claimant() != 0 ||
+	    !atomic_compare_exchange_strong(&state->keeper, &keeper, getpid()))
+		return 0;
+	pid = state->failure_nr <= FAILURE_MAX ? fork() : -1;
+	if (pid == 0) {
+		signal(SIGCHLD, SIG_DFL);
+		keeper_become(conf);
+		_exit(1);
+	}
+	keeper = getpid();
+	if (pid > 0)
+		atomic_compare_exchange_strong(&state->keeper, &keeper, pid);
+	return pid;
+}
+
+static void
+stand_by(const struct dfuse_conf *conf, const char *name, int listener)
 {
 	struct state *state = state_get();
 	struct pollfd fds[] = {{.fd = state->device_fd}, {.fd = listener, .events = POLLIN}, {0}};
+	uint32_t vacant_nr = 0;
+	pid_t successor = 0;
 	int from;
 
-	while (!state->ending && fds[0].revents == 0) {
+	while (!state->ending && fds[0].revents == 0 && successor >= 0) {
 		const pid_t server = state_claimant();
-		pid_t keeper = state->keeper;
+		const bool warned = is_warned(getpid());
 
-		if (server == 0 && (keeper == 0 || !main_thread_runs(keeper)) &&
-		    state_claimant() == 0 &&
-		    atomic_compare_exchange_strong(&state->keeper, &keeper, getpid())) {
-			const pid_t pid = state->failure_nr <= FAILURE_MAX ? fork() : -1;
-
-			if (pid < 0)
-				return;
-			if (pid == 0) {
-				signal(SIGCHLD, SIG_DFL);
-				keeper_become(conf);
-				_exit(1);
-			}
-			keeper = getpid();
-			atomic_compare_exchange_strong(&state->keeper, &keeper, pid);
-		}
+		vacant_nr = server == 0 ? vacant_nr + 1 : 0;
+		if (vacant_nr > (warned ? YIELD_NR : 0))
+			successor = successor_start(conf) ?: successor;
+		else if (server != 0 && warned && server == successor)
+			kill(server, SIGTERM); /* it may be younger than the scheduler's signal */
+		else if (server != 0 && !warned && is_warned(server))
+			relief_start(name, listener);
 		fds[2] = (struct pollfd){.fd = (int)syscall(SYS_pidfd_open, server, 0),
 					 .events = POLLIN};
 		poll(fds, 3, fds[2].fd >= 0 ? LOOK_MS : START_POLL_MS);
@@ -135,7 +192,8 @@ int
 standby_start(const struct dfuse_conf *conf, const int *inherited)
 {
 	int fds[PASSED_FD_MAX], from, nr, null;
-	int listener = socket_open(standby_name(), true);
+	const char *name = standby_name() /* unsetenv() leaves the text */;
+	int listener = socket_open(name, true);
 	pid_t pid;
 
 	if (listener < 0)
@@ -168,7 +226,9 @@ standby_start(const struct dfuse_conf *conf, const int *inherited)
 	unsetenv(NAME_VARIABLE);
 	signal(SIGCHLD, SIG_IGN);
 	title_set("dfuse-standby");
+	if (strncmp(name, WARNED_PREFIX, strlen(WARNED_PREFIX)) == 0)
+		kill(getpid(), SIGTERM);
 	if (chdir("/") == 0)
-		stand_by(conf, listener);
+		stand_by(conf, name, listener);
 	return 0;
 }

@@ -245,9 +245,8 @@ record_next(const void *after, enum record_kind kind)
 	return r;
 }
 
-/* A predecessor that has crashed may have overwritten the bounds of its records. */
-static bool
-bounds_are_sound(void)
+bool
+state_bounds_are_sound(void)
 {
 	const size_t end = memory.state->used_bytes;
 	size_t off = sizeof(struct state);
@@ -266,7 +265,7 @@ bounds_are_sound(void)
 bool
 state_adopt(void)
 {
-	if (!bounds_are_sound())
+	if (!state_bounds_are_sound())
 		return false;
 	for (struct record *r = NULL; (r = record_after(r)) != NULL;)
 		r->local = r;

@@ -81,7 +81,9 @@ struct saved_handle {
 	uint8_t user, loss;
 	bool direct, locked;
 	bool unused_flag;
-	uint64_t session, unused[2];
+	uint64_t session;
+	uint64_t has_unsaved_lock; /* the state was full */
+	uint64_t unused;
 	uint64_t keys[HOLDER_KEY_NR];
 	struct dfs_open_grants grants;
 	struct saved_call call;
@@ -101,6 +103,7 @@ struct saved_guest {
 	int32_t shm_id;
 };
 
+/* A lock that a program holds, and the servers have. */
 struct saved_lock {
 	struct record head;
 	uint64_t fh, owner, session;
@@ -159,7 +162,7 @@ struct state {
 	uint32_t il_version;
 	_Atomic int32_t keeper;
 	_Atomic bool ending; /* dfuse was told to unmount */
-	bool clean;          /* the locks are saved, and nothing has been served since */
+	bool clean;          /* the sessions are passed on, and nothing has been served since */
 	bool resends;
 	uint32_t failure_nr; /* deaths since a dfuse has last resumed */
 	uint64_t failing_ns;
@@ -187,6 +190,8 @@ int state_create(void);
 /* Map a predecessor's state. EPROTO: it has another version, so only its first fields may be
  * used. */
 int state_attach(int fd);
+/* A predecessor that has crashed may have overwritten the bounds of its records. */
+bool state_bounds_are_sound(void);
 /* Take over the state of a predecessor that has ended: forget its pointers, and use its free
  * records. Returns false if the records are damaged. */
 bool state_adopt(void);

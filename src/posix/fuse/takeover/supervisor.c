@@ -1,5 +1,6 @@
 /* A supervisor keeps the descriptors of a mount outside of dfuse's container (README.md). */
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,20 +43,43 @@ is_supervised(void)
 
 /* --- one dfuse at a time: each locks the byte of the state that has its process id --- */
 
-bool
-main_thread_runs(pid_t pid)
+struct status {
+	char state;
+	uint64_t pending; /* signals */
+};
+
+static struct status
+status_of(pid_t pid)
 {
-	char path[48], state = 'X';
+	struct status status = {.state = 'X'};
+	char path[48];
 	FILE *f;
 
 	snprintf(path, sizeof(path), "/proc/%lld/status", (long long)pid);
 	f = fopen(path, "re");
 	if (f == NULL)
-		return errno != ENOENT && errno != ESRCH;
-	for (char line[256]; fgets(line, sizeof(line), f) != NULL;)
-		(void)sscanf(line, "State: %c", &state);
+		return (struct status){.state = errno != ENOENT && errno != ESRCH ? 'R' : 'X'};
+	for (char line[256]; fgets(line, sizeof(line), f) != NULL;) {
+		(void)sscanf(line, "State: %c", &status.state);
+		if (strncmp(line, "ShdPnd:", strlen("ShdPnd:")) == 0)
+			status.pending = strtoull(line + strlen("ShdPnd:"), NULL, 16);
+	}
 	(void)fclose(f);
+	return status;
+}
+
+bool
+main_thread_runs(pid_t pid)
+{
+	const char state = status_of(pid).state;
+
 	return state != 'Z' && state != 'X';
+}
+
+bool
+is_warned(pid_t pid)
+{
+	return (status_of(pid).pending & 1U << (SIGTERM - 1)) != 0;
 }
 
 /* Return the lowest id above `after` of another process with a lock, or 0. */

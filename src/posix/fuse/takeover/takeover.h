@@ -32,6 +32,17 @@ void node_mark_unstored_locked(struct node *n);
  * some. */
 int node_synced(struct node *n, uint64_t began_ns);
 
+/* --- locks.c --- */
+
+/* Return a record of the lock, or NULL. It is `former` if that says the same and has no `local`.
+ * The result has one. */
+struct saved_lock *lock_record(struct saved_lock *former, const struct saved_lock *lock);
+/* Have a process keep the sessions of a dead dfuse open, until a successor serves or for 20 s. */
+void sessions_hold(void);
+/* Once the nodes are resumed: leave records only of the locks that go on, and mark the handles of
+ * the others. */
+void sessions_resume(struct dfuse *d);
+
 /* --- resume.c --- */
 
 /* In a job, before any request: continue the predecessor's mount. */
@@ -89,6 +100,10 @@ void title_set(const char *name);
 void keeper_appoint(pid_t pid);
 /* Act as the keeper of a dfuse that has ended. Returns only if no successor starts. */
 void keeper_become(const struct dfuse_conf *conf);
+/* In a child: keep only the standard descriptors. */
+void descriptors_close(void);
+/* Run the program with this process's arguments. Returns only if it fails. */
+void command_exec(const char *program);
 /* Returns only if it fails, with the reason in the state. */
 void successor_exec(const char *program, enum dfuse_role role);
 /* End this successor or trial, and leave the mount as it is. */
@@ -129,6 +144,8 @@ int descriptors_receive(int socket, int fds[PASSED_FD_MAX], int most_nr);
  * which the state names the device. Returns 0, or 1 after printing the error. */
 int mount_attach(const struct dfuse_conf *conf, const int fds[HOLDS_IDX]);
 bool main_thread_runs(pid_t pid);
+/* Has the process got a SIGTERM that it blocks? */
+bool is_warned(pid_t pid);
 /* Return the dfuse that has claimed the state and runs, or 0. */
 pid_t state_claimant(void);
 
@@ -138,6 +155,8 @@ pid_t state_claimant(void);
 const char *standby_name(void);
 /* Start that standby for the mount. Returns the exit status. */
 int standby_start(const struct dfuse_conf *conf, const int *inherited);
+/* In a dfuse that has been relieved: start a standby, which keeps its job's share of the mount. */
+void standby_leave_behind(void);
 /* Connect to a standby of this user. Returns the socket, or -1. */
 int standby_connect(const char *name);
 
@@ -145,7 +164,7 @@ int standby_connect(const char *name);
 
 /* It sends the path of the new program, and gets back the reason of a failure or "". Instead of a
  * path it may send one of these, and then the name of a standby. */
-enum { STANDBY_JOINS = '+', STANDBY_INHERITS = '>' };
+enum { STANDBY_JOINS = '+', STANDBY_INHERITS = '>', STANDBY_RELIEVES = '!' };
 #define REPLACE_IOC _IOWR(0xA3, 0x80, char[PATH_MAX])
 
 /* Run the command. Returns its exit status. order is for the standby, if there is one. */

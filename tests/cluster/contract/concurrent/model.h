@@ -119,7 +119,7 @@ struct process {
 	long tail_off;
 };
 
-enum crashes { CRASH_ALWAYS, CRASH_IF_RESENT, CRASH_NEVER };
+enum crashes { CRASH_ALWAYS, CRASH_IF_RESENT };
 
 struct scenario {
 	const char *name;
