@@ -113,8 +113,6 @@ int delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns);
 /* Cache ns as the directory's time. This mount has changed it then, or has asked the servers at
  * asked_ns. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
-/* May this mount, which delays changes, have delayed one in the directory? */
-bool delegs_has_delayed(struct dfs_inode *dir);
 /* Store that time with the delayed changes. False: the caller has to. */
 bool delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns);
 

@@ -187,8 +187,7 @@ time_is_stored(struct dfs_inode *dir, uint64_t ns)
 	uint64_t stored_ns;
 
 	return dir_groups_store_time(dir->oid) &&
-	       (!delegs_has_delayed(dir) ||
-		(dir_stamps_read(dir->dfs, dir->oid, &stored_ns) == 0 && stored_ns >= ns));
+	       dir_stamps_read(dir->dfs, dir->oid, &stored_ns) == 0 && stored_ns >= ns;
 }
 
 void

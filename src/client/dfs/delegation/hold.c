@@ -673,7 +673,7 @@ changes_store(struct delegs *r, const struct leaving *l)
 	delegs_unlock(r);
 }
 
-/* Delayed changes do not tell the target their time, and the host stores it only a little later. */
+/* Delayed changes do not tell the target their time, and the host may not have stored it yet. */
 static int
 time_store(void *arg, uint32_t i)
 {
@@ -683,7 +683,7 @@ time_store(void *arg, uint32_t i)
 	bool due;
 
 	object_lock(dfs->delegs, c->oid);
-	due = c->stamp_ns + STAMP_LATE_MS * MS_NS > dc_clock_ns(true) && !c->removed;
+	due = c->seq != 0 && c->stamp_ns > c->logged_stamp_ns && !c->removed;
 	object_unlock(dfs->delegs, c->oid);
 	dir = due ? inode_find(dfs, c->oid) : NULL;
 	if (dir != NULL)

@@ -187,7 +187,9 @@ change_apply(struct delegs *r, struct change *ch)
 		return;
 	}
 	if (ch->kind == CHANGE_STAMP) {
-		cached_find(r, ch->inode->oid, false)->seq = ch->seq;
+		c = cached_find(r, ch->inode->oid, false);
+		c->seq = ch->seq;
+		c->logged_stamp_ns = ns_of_time(ch->e.mtime);
 		return;
 	}
 	INVARIANT(!oid_is_dir(c->oid) ||

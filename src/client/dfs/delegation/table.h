@@ -79,6 +79,7 @@ struct cached {
 	struct dc_deleg_target grantor; /* that target */
 	uint64_t known_ns;              /* since when they are of that version */
 	uint64_t stamp_ns;
+	uint64_t logged_stamp_ns;   /* the time in the last CHANGE_STAMP of the directory */
 	uint64_t born_ns;           /* when this mount has created the directory, or 0 */
 	uint64_t change_nr;         /* another number after any change of the items */
 	uint64_t set_nr;            /* how often one has got a state or an entry */

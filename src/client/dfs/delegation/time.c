@@ -99,20 +99,6 @@ time_advance(struct delegs *r, daos_obj_id_t dir, uint64_t ns)
 	stamp_note(r, part_find(r, dir, ""), ns, 0);
 }
 
-bool
-delegs_has_delayed(struct dfs_inode *dir)
-{
-	struct delegs *r = dir->dfs->delegs;
-	const struct cached *c;
-	bool delayed;
-
-	object_lock(r, dir->oid);
-	c = cached_find(r, dir->oid, false);
-	delayed = c == NULL || c->seq != 0;
-	object_unlock(r, dir->oid);
-	return delayed;
-}
-
 void
 delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 {

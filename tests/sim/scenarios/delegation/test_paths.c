@@ -542,6 +542,19 @@ overtaken(uint64_t seed)
 	site_close(s);
 }
 
+/* A host that gets no processor has not stored the time of its delayed change at the recall. */
+static void
+host_stalls(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_ALL);
+
+	for (uint32_t i = 0; i < 20; i++)
+		OK(host_run(&s->users[1].host, file_create, &s->users[1]));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	OK(host_run(&s->users->host, time_is_exact, s->users));
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -549,6 +562,7 @@ main(int argc, char **argv)
 						 {"late", late},
 						 {"kept_open", kept_open},
 						 {"overtaken", overtaken},
+						 {"host_stalls", host_stalls},
 						 {"model", model},
 						 {"time_after_few_changes", time_after_few_changes},
 						 {NULL, NULL}};
