@@ -83,12 +83,26 @@ def changed_since(commit: str) -> set[str]:
     return changed
 
 
+def c_code(text: str) -> list[str]:
+    """The words of C source, without the comments that mean nothing to clang-tidy."""
+    def keep(match: re.Match[str]) -> str:
+        return " " if match[0].startswith("/") and "NOLINT" not in match[0] else match[0]
+    return re.sub(r"""(?s)/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'""", keep, text).split()
+
+
+def has_only_new_comments(name: str, commit: str) -> bool:
+    if language(name) != "c":
+        return False
+    old = subprocess.run(["git", "show", f"{commit}:{name}"], capture_output=True, text=True, errors="replace")
+    return old.returncode == 0 and c_code(old.stdout) == c_code(Path(name).read_text(errors="replace"))
+
+
 def unreleased(files: list[str]) -> list[str]:
-    """Those of the files that differ from the latest release, or whose linter's settings do."""
+    """Those of the files whose code differs from the latest release, or whose linter's settings do."""
     release = subprocess.run(["tools/last-release.sh"], stdout=subprocess.PIPE, text=True).stdout.strip() or FIRST_RELEASE
     changed = {*changed_since(release), *git("ls-files", "--others", "--exclude-standard")}
     languages = {SETTINGS[name] for name in changed & SETTINGS.keys()}
-    return [name for name in files if name in changed or language(name) in languages]
+    return [name for name in files if language(name) in languages or (name in changed and not has_only_new_comments(name, release))]
 
 
 class CFlags:

@@ -98,6 +98,8 @@ explain() { # explain NAME LOG
 repeat() { echo "repeat tests/cluster/run.sh --seed $seed ${DAOS_TEST_FULL:+--full }$([ "${DAOS_TEST_LONG:-0}" = 0 ] || echo '--long ')$*"; }
 
 [ $isolated = 0 ] || add_users
+# libfabric searches the kernel's symbols in every process, for its verbs provider. That takes five times as long as a command.
+[[ $isolated = 0 || ${DAOS_TEST_TRANSPORT:-} != libfabric ]] || mount --bind /dev/null /proc/kallsyms
 log=$root/build/system-$file.setup.log
 if ! call "$log" setup "$@"; then
 	failed=1

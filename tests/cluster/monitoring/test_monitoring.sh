@@ -7,6 +7,7 @@ full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 mountless_tests idle_connections collect_log
 
+unset PORT ADDRESS # the functions below take them as options
 conf=$work/sys/etc/daos_server.yml
 sum() { # sum METRIC [LABEL=VALUE]...: of the samples with these labels; PORT chooses another port
 	local rows label
