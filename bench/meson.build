@@ -3,9 +3,6 @@ bench_dfs = [libdfs_dep, libdaos_dep, dependency('threads')]
 limits = executable('limits', 'limits.c', include_directories: inc,
   dependencies: [base_dep, dependency('liburing'), dependency('threads')])
 executable('empty_group', 'empty_group.c', dependencies: [dependency('liburing')])
-executable('nullfs', 'nullfs.c', dependencies: [dependency('fuse3')])
-posix_md = executable('posix_md', 'posix_md.c', 'md.c')
-executable('dfs_md', 'dfs_md.c', 'md.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_start', 'dfs_start.c', include_directories: inc, dependencies: bench_dfs)
 executable('cont_aggregate', 'cont_aggregate.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_fill', 'dfs_fill.c', include_directories: inc, dependencies: bench_dfs)
@@ -19,11 +16,10 @@ executable('bare_target', 'bare_target.c', load_phase, include_directories: inc,
 executable('paced_drive', 'paced_drive.c', dependencies: dependency('fuse3'))
 executable('dfs_io', 'dfs_io.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('dfs_stream', 'dfs_stream.c', load_phase, include_directories: inc, dependencies: bench_dfs)
-loads = []
-foreach load : ['intercept', 'job']
-  loads += executable(load + '_dfs', load + '_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs)
-  loads += executable(load + '_posix', load + '_io.c', load_ways['posix'], load_phase, include_directories: inc)
-endforeach
+loads = [
+  executable('job_dfs', 'job_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs),
+  executable('job_posix', 'job_io.c', load_ways['posix'], load_phase, include_directories: inc),
+]
 executable('s3_load', 's3_load.c', dependencies: dependency('threads'))
 executable('obj_io', 'obj_io.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('obj_pause', 'obj_pause.c', load_phase, include_directories: inc, dependencies: bench_dfs)
@@ -44,8 +40,6 @@ cores_posix = executable('cores_posix', 'cores_io.c', load_ways['posix'], load_p
 alias_target('bench_checkpoints', limits, count_trips, hold_flushes, loads)
 alias_target('bench_cores', limits, count_trips, lock_times, count_fuse, cores_dfs, cores_posix)
 
-# They work: not how fast.
+# It works: not how fast.
 test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c', 'aes-gcm', 'parity-2p1'],
-  suite: 'bench')
-test('bench_md', posix_md, args: ['-n', '2', '-t', '0.05', '-m', '200', meson.current_build_dir()],
   suite: 'bench')

@@ -5,7 +5,6 @@ import json
 import os
 import re
 import struct
-import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -13,15 +12,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from .cluster import CLIENT
-from .encryption import EncryptedSite
+from .client import Client
 from .flushes import serial_flushes
-from .interception import Client
 from .io500 import GRACE_S
-from .job import client_env
 from .procs import MIB, Failed, Meter, call, cpu_of, thread_files, wait_idle
-from .site import POOL
-from .system import System, unmount
+from .site import POOL, Site
+from .system import CLIENT, MEMORY, System
 from .table import Limit, Sample, median
 from .trips import counting
 from .versus import older_prefix
@@ -186,7 +182,7 @@ class Floors:
     parity: float  # of EC_2P1, for one MiB of data
 
     @classmethod
-    def measured(cls, bench: Any, site: EncryptedSite) -> "Floors":
+    def measured(cls, bench: Any, site: Site) -> "Floors":
         stream = json.loads(call([*site.inside(CLIENT), bench.tool("limits"), "-n", f"/run/netns/{site.namespace('s0')}",
                                   "-a", site.address(0), "-t", str(bench.args.time), "tcp-stream"]))
         floors = cls(stream["cpu_us_per_op"] / 2e6, 64 / 2 / bench.memory_rate("aes-gcm"),
@@ -249,13 +245,12 @@ def pool_mib(loads: list[Load], call_nr: Callable[[Load], int]) -> int:
 
 def run_timed(bench: Any, prefixes: list[str], loads: list[Load], measures: list[str], known: list[Floors]) -> None:
     setting = loads[0].setting
-    parent = "/dev/shm" if setting == "memory" else bench.scratch
+    parent = MEMORY if setting == "memory" else bench.scratch
     sizes = "--scm-size=256MiB", f"--nvme-size={pool_mib(loads, lambda load: load.call_nr(bench.args.time))}MiB"
     with contextlib.ExitStack() as stack:
         nodes = []
         for prefix in prefixes if "rate" in measures else prefixes[:1]:
-            site = stack.enter_context(EncryptedSite.running(prefix, parent, SETTINGS[setting], *sizes))
-            site.call("daos", "container", "create", "--type=POSIX", POOL, CONT)
+            site = stack.enter_context(Site.running(prefix, parent, SETTINGS[setting], sizes, encrypt_fabric=True))
             nodes.append(Node(prefix, site.inside(CLIENT), site.env, partial(site.mounted, CONT), site.node_pids, site.server_pids))
         ready = time.monotonic() + GRACE_S * (SETTINGS[setting] > 1)
         if "rate" in measures and not known:
@@ -271,34 +266,20 @@ def run_timed(bench: Any, prefixes: list[str], loads: list[Load], measures: list
 
 # --- serial flushes and round trips, on a system whose engines wait for the driver ---
 
-@contextlib.contextmanager
-def counted_system(bench: Any, prefix: str, loads: list[Load]) -> Iterator[System]:
-    server_nr, mib = SETTINGS[loads[0].setting], pool_mib(loads, lambda load: 1 + counted_nr(load))
-    with tempfile.TemporaryDirectory(prefix="c.", dir=bench.scratch) as directory:
-        system = System(prefix, directory, server_nr, io_uring=False)
-        try:
-            system.configure(1, 1 + mib // 1024)
-            del system.env["DAOS_DEFAULT_RD_FAC"]
-            system.env.update(DAOS_TEST_TRANSPORT="tcp", BENCH_FLUSHES=system.path("flushes"), LD_PRELOAD=bench.tool("libhold_flushes.so"))
-            system.start()
-            del system.env["LD_PRELOAD"]
-            system.call([*system.mgmt, "pool", "create", "--scm-size=256MiB", f"--nvme-size={mib}MiB", POOL])
-            system.call(["daos", "container", "create", "--type=POSIX", POOL, CONT])
-            yield system
-        finally:
-            system.stop()
+class CountedSystem(System):
+    def __init__(self, prefix: str, directory: str, ranks: int, library: str, **options: Any) -> None:
+        super().__init__(prefix, directory, ranks, redundant=True, io_uring=False, env={"DAOS_TEST_TRANSPORT": "tcp"}, **options)
+        self.server_env.update(BENCH_FLUSHES=self.path("flushes"), LD_PRELOAD=library)
+
+
+def counted_system(bench: Any, prefix: str, loads: list[Load]) -> contextlib.AbstractContextManager[System]:
+    mib = pool_mib(loads, lambda load: 1 + counted_nr(load))
+    return CountedSystem.running(prefix, bench.scratch, SETTINGS[loads[0].setting], ["--scm-size=256MiB", f"--nvme-size={mib}MiB"],
+                                 library=bench.tool("libhold_flushes.so"), bdev_gib=1 + mib // 1024)
 
 
 def node_of(system: System) -> Node:
-    @contextlib.contextmanager
-    def mounted() -> Iterator[str]:
-        where = system.mount(GROUP)
-        try:
-            yield where
-        finally:
-            unmount(where, system.mounts.pop(where))
-
-    return Node(system.prefix, system.link.client, client_env(system), mounted, lambda: [proc.pid for proc in system.mounts.values()],
+    return Node(system.prefix, system.inside(CLIENT), system.env, system.mounted, lambda: [proc.pid for proc in system.mounts.values()],
                 system.engines)
 
 

@@ -1,70 +1,50 @@
 """Servers and one client node in network namespaces, joined by a bridge that can lose frames."""
 import contextlib
 import itertools
-import json
 import os
 import signal
-import subprocess
-import time
-from collections.abc import Callable
 from typing import Any
 
-from .procs import Failed, call, children_of, own_child
-from .system import end_process
+from .procs import call, children_of
+from .system import CLIENT, System, end_process
 
-PORT, FABRIC_PORT = 10001, 10100
-CLIENT = "client"
-WAIT_S = 120
+PORT, FABRIC_PORT, TELEMETRY_PORT = 10001, 10100, 9191
 FAULTS = "add table bridge faults; add chain bridge faults lose { type filter hook forward priority 0; }; "
 
 
-def wait_for(what: str, holds: Callable[[], bool]) -> None:
-    end = time.monotonic() + WAIT_S
-    while True:
-        with contextlib.suppress(Failed):
-            if holds():
-                return
-        if time.monotonic() > end:
-            raise Failed(f"{what}: not within {WAIT_S} s")
-        time.sleep(0.2)
+class Cluster(System):
+    """The server of rank N is the node sN, at 10.77.1.N+1. Its tiers have the default sizes unless the options name others."""
 
-
-class Cluster:
-    """The server of rank N is the node sN, at 10.77.1.N+1."""
-
-    SERVER_KEYS = ""
-    ENCRYPTS = False  # the limits are those of bare sockets, and some counts go by the sizes of packets
+    INTERFACE = "eth0"
     numbers = itertools.count()
 
-    def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
-        self.bin, self.dir, self.server_nr = os.path.join(prefix, "bin"), directory, server_nr
-        self.env = dict(os.environ, DAOS_AGENT_DRPC_DIR=self.path("agent"), DAOS_DEFAULT_RD_FAC="0")
-        self.procs: dict[str, subprocess.Popen[bytes]] = {}
+    def __init__(self, prefix: str, directory: str, ranks: int, **options: Any) -> None:
+        super().__init__(prefix, directory, ranks, **{"scm_gib": 0, "bdev_gib": 0, **options})
+        self.servers = {f"s{rank}": range(rank, rank + 1) for rank in range(ranks)}
+        self.port, self.telemetry_port = PORT, TELEMETRY_PORT
         self.namespaces: list[str] = []
         self.number = next(self.numbers)
-        self.mounts: list[str] = []
-        os.makedirs(self.path("agent"))
 
-    def path(self, *parts: str) -> str:
-        return os.path.join(self.dir, *parts)
+    def server_keys(self, node: str) -> str:
+        return f"fault_path: /{node}\ntelemetry_iface: {self.INTERFACE}\n"
+
+    def engine_keys(self, rank: int) -> str:
+        return f"  rank: {rank}\n"
+
+    # -- the network
 
     def namespace(self, node: str) -> str:
         return f"daos-bench-{os.getpid()}-{self.number}-{node}"
 
-    @staticmethod
-    def address(rank: int) -> str:
+    def fabric_port(self, rank: int) -> int:
+        return FABRIC_PORT
+
+    def address(self, rank: int) -> str:
         return f"10.77.1.{rank + 1}"
 
     def inside(self, node: str) -> list[str]:
+        """Unlike "ip netns exec", nsenter keeps the mounts shared, so a dfuse mount is visible outside."""
         return ["nsenter", f"--net=/run/netns/{self.namespace(node)}"]
-
-    def call(self, program: str, *args: str) -> str:
-        return str(call(self.inside(CLIENT) + [os.path.join(self.bin, program), *args], WAIT_S, env=self.env))
-
-    def dmg(self, *args: str) -> Any:
-        return json.loads(self.call("dmg", "-o", self.path("control.yml"), "-j", *args))["response"]
-
-    # -- the network
 
     def add_namespace(self, node: str) -> list[str]:
         call(["ip", "netns", "add", self.namespace(node)])
@@ -79,7 +59,7 @@ class Cluster:
     def wire(self) -> None:
         switch = self.add_namespace("switch")
         call(switch + ["link", "add", "bridge0", "up", "type", "bridge"])
-        nodes = [f"s{rank}" for rank in range(self.server_nr)] + [CLIENT]
+        nodes = [*self.servers, CLIENT]
         macs = [f"02:00:00:00:00:{idx:02x}" for idx in range(len(nodes))]
         for idx, node in enumerate(nodes):
             ip = self.add_namespace(node)
@@ -99,61 +79,11 @@ class Cluster:
     def heal(self) -> None:
         self.nft(FAULTS + "flush chain bridge faults lose")
 
-    # -- the storage
-
-    def storage(self, rank: int) -> str:
-        return (f"  - class: file\n    scm_mount: {self.path(f's{rank}', 'scm')}\n"
-                f"  - class: file\n    bdev_list: [{self.path(f's{rank}', 'nvme')}]\n")
-
-    def mount_tiers(self) -> None:
-        """Before the start: each tier gets a file system of its own, which can be frozen."""
-        for path in (self.path(f"s{rank}", tier) for rank in range(self.server_nr) for tier in ("scm", "nvme")):
-            os.makedirs(path)
-            call(["mkfs.ext4", "-q", path + ".image", "1G"])
-            call(["mount", "-o", "loop", path + ".image", path])
-            self.mounts.append(path)
-
-    def freeze(self, rank: int, tier: str, frozen: bool) -> None:
-        path = self.path(f"s{rank}", tier)
-        assert path in self.mounts
-        call(["fsfreeze", "-f" if frozen else "-u", path])
-
     # -- the processes
-
-    def configure(self, name: str, role: str, text: str) -> None:
-        certs = self.path("certs")
-        with open(self.path(name + ".yml"), "w") as f:
-            f.write(f"port: {PORT}\ntransport_config:\n  ca_cert: {certs}/daosCA.crt\n  cert: {certs}/{role}.crt\n"
-                    f"  key: {certs}/{role}.key\n{text}")
-
-    def spawn(self, node: str, program: str, *args: str) -> None:
-        with open(self.path(node + ".log"), "a") as log:
-            self.procs[node] = subprocess.Popen(self.inside(node) + [os.path.join(self.bin, program), *args], stdout=log,
-                                                stderr=log, stdin=subprocess.DEVNULL, env=self.env, preexec_fn=own_child)
-
-    def start_server(self, rank: int) -> None:
-        self.spawn(f"s{rank}", "daos_server", "start", "--auto-format", "-o", self.path(f"s{rank}.yml"))
-
-    def start(self) -> None:
-        hosts = ", ".join(map(self.address, range(self.server_nr)))
-        first = ", ".join(hosts.split(", ")[:3])
-        self.wire()
-        self.call("daos_server", "generate-certs", "--dir", self.path("certs"))
-        self.configure("control", "admin", f"hostlist: [{hosts}]\n")
-        self.configure("agent", "agent", f"access_points: [{first}]\nruntime_dir: {self.path('agent')}\n")
-        for rank in range(self.server_nr):
-            self.configure(f"s{rank}", "server", (
-                f"  encrypt_fabric: {json.dumps(self.ENCRYPTS)}\n"
-                f"{self.SERVER_KEYS}mgmt_svc_replicas: [{first}]\ncontrol_iface: eth0\nfault_path: /s{rank}\nengines:\n"
-                f"- targets: 1\n  rank: {rank}\n  fabric_iface: eth0\n  fabric_iface_port: {FABRIC_PORT}\n  storage:\n"
-                + self.storage(rank)))
-            self.start_server(rank)
-        self.spawn(CLIENT, "daos_agent", "-o", self.path("agent.yml"))
-        wait_for("the start of the system", self.is_healthy)
 
     def is_healthy(self) -> bool:
         system = self.dmg("system", "query")
-        return bool(system["healthy"]) and len(system["members"]) == self.server_nr and all(
+        return bool(system["healthy"]) and len(system["members"]) == self.ranks and all(
             finding["kind"] == "io_threads" for finding in system["findings"])
 
     def leader(self) -> int:
@@ -167,13 +97,13 @@ class Cluster:
         """The server and its engine, which share a process group."""
         os.killpg(self.procs[f"s{rank}"].pid, sig)
 
-    def stop(self) -> None:
+    def end_processes(self) -> None:
         for proc in self.procs.values():
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(proc.pid, signal.SIGKILL)
             end_process(proc, 10)
-        for name in self.namespaces:
-            call(["ip", "netns", "delete", name])
-        for path in self.mounts:
-            call(["umount", "-l", path])
-        self.procs, self.namespaces, self.mounts = {}, [], []
+
+    def stop(self) -> None:
+        super().stop()
+        while self.namespaces:
+            call(["ip", "netns", "delete", self.namespaces.pop()])

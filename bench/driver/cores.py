@@ -11,14 +11,15 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .interception import Client
+from .client import Client
 from .locks import Lock, function_at, locks_between, slots_read
 from .procs import MIB, Failed, children_of, cpu_of
-from .system import System, unmount, wait_mounted
-from .table import GROUPS
+from .system import CLIENT, MEMORY, System, unmount, wait_mounted
+from .table import TEXT, Columns
 from .trips import counting
 
 GROUP, WORKER_NR, DFUSE_THREAD_NR = "cores", 32, 16
+COLUMNS = Columns(46, ("CPU us", 1), ("FUSE", 2), ("calls/trip", 1), ("holds", 2), ("held us", 2), ("ceiling/s", 0), ("serial part", TEXT))
 LINE_US, QUEUE_US, TRIP_US = 0.1, 0.6, 100  # assumed: moving a cache line, queueing a FUSE request, a durable round trip
 SERIAL_CALLS_PER_TRIP = 4  # with fewer, the workers wait for each other
 WARM_NR = 80  # a library leaves the first calls of a process to the mount
@@ -134,7 +135,7 @@ class Cores:
                 program, place, dfuse_pids = "cores_posix", [f"{where}/{self.job_nr}"], [dfuse.pid]
                 os.mkdir(place[0])
             libraries = timer * (way.workers == "threads") + [f"{system.prefix}/lib64/libpil4dfs.so"] * way.has_library
-            client = Client([*system.link.client, *self.preloading(libraries, "program-locks"), self.bench.tool(program), way.workers,
+            client = Client([*system.inside(CLIENT), *self.preloading(libraries, "program-locks"), self.bench.tool(program), way.workers,
                              str(WORKER_NR), f"job{self.job_nr}", *place], dict(system.env, D_IL_LAZY_OPEN=str(int(way.is_lazy))))
             stack.callback(client.end)
             job = Job(client, dfuse_pids, place[0])
@@ -195,15 +196,15 @@ class Cores:
         serial_us, part = row.serial_part()
         busiest = row.mutexes[0] if row.mutexes else Mutex(0, 0, 0, "")
         ceiling, per_trip = 1e6 / serial_us if serial_us else None, 1 / row.trip_nr if row.trip_nr else None
-        print(f"  {name:46} {row.cpu_us:7.1f} {row.fuse_nr:5.2f} {f'{per_trip:.1f}' if per_trip else '-':>10} {busiest.hold_nr:6.2f} "
-              f"{busiest.held_us:7.2f} {f'{ceiling:,.0f}' if ceiling else '-':>11}  {part}", flush=True)
+        table = self.bench.table
+        table.line(GROUP, COLUMNS, name, [row.cpu_us, row.fuse_nr, per_trip, busiest.hold_nr, busiest.held_us, ceiling, part],
+                   {"value": ceiling, "unit": "op/s", "limit_name": part, "client_cpu_us_per_op": row.cpu_us, "fuse": row.fuse_nr,
+                    "calls_per_trip": per_trip, "holds": busiest.hold_nr, "held_us": busiest.held_us, "program_holds": row.program_hold_nr})
         if self.bench.args.verbose:
-            print(f"      dfuse has {row.dfuse_us:.1f} us of the CPU time;", *(f"{kind} {nr:.2f}" for kind, nr in row.fuse_kinds.items()))
+            kinds = " ".join(f"{kind} {nr:.2f}" for kind, nr in row.fuse_kinds.items())
+            table.note(f"dfuse has {row.dfuse_us:.1f} us of the CPU time; {kinds}")
             for mutex in row.mutexes:
-                print(f"      {mutex.hold_nr:.2f} holds, {mutex.held_us:.2f} us, {mutex.name}")
-        self.bench.table.rows.append({"group": GROUP, "name": name, "value": ceiling, "unit": "op/s", "limit_name": part, "goal_met": None,
-                                      "client_cpu_us_per_op": row.cpu_us, "fuse": row.fuse_nr, "calls_per_trip": per_trip,
-                                      "holds": busiest.hold_nr, "held_us": busiest.held_us, "program_holds": row.program_hold_nr})
+                table.note(f"{mutex.hold_nr:.2f} holds, {mutex.held_us:.2f} us, {mutex.name}")
 
     def measure(self, way: Way, calls: list[Call]) -> None:
         rows = {call: Row() for call in calls}
@@ -229,21 +230,8 @@ def chosen_calls(pattern: str) -> dict[Way, list[Call]]:
 
 
 def run_cores(bench: Any) -> None:
-    bench.table.group = GROUP
-    print(f"\n{GROUP}: {GROUPS[GROUP]}")
-    print(f"  {'':46} {'CPU us':>7} {'FUSE':>5} {'calls/trip':>10} {'holds':>6} {'held us':>7} {'ceiling/s':>11}  serial part")
-    with tempfile.TemporaryDirectory(prefix="daos-bench.", dir="/dev/shm") as directory:
-        system = System(bench.args.prefix, directory, ranks=1, targets=4)
-        system.env["DAOS_TEST_TRANSPORT"] = "tcp"
-        system.configure(1, 4)
-        try:
-            chosen = chosen_calls(bench.args.only or "")
-            system.start()
-            system.create()
-            cores = Cores(bench, system)
-            for way, calls in chosen.items():
-                cores.measure(way, calls)
-        except Failed as e:
-            bench.table.fail(GROUP, "32 workers", e)
-        finally:
-            system.stop()
+    chosen = chosen_calls(bench.args.only or "")
+    with System.running(bench.args.prefix, MEMORY, 1, targets=4, bdev_gib=4, env={"DAOS_TEST_TRANSPORT": "tcp"}) as system:
+        cores = Cores(bench, system)
+        for way, calls in chosen.items():
+            cores.measure(way, calls)

@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from .cluster import CLIENT
-from .interception import Client
+from .client import Client
 from .io500 import GRACE_S, GUIDE, IN_ENTRY_BYTES, Setting, least_work, tell
 from .ledger import QUIET_S, Ledger
 from .procs import MIB, Failed, call
 from .site import POOL, Counts, Site
+from .system import CLIENT
 from .table import Limit, number
 from .versus import older_prefix
 
@@ -122,9 +122,9 @@ class Meter:
         parts = [f"{number(each.get(key, 0))}{f' ({number(least_calls[key])})' if key in least_calls else ''} {key}"
                  for key in ("requests", "flushes", "drive writes", "drive reads")]
         parts += [f"{each['space scm']:,.0f} B of metadata", f"{each['servers'] * 1e6:,.0f} us of the servers"]
-        print("      " + ", ".join(parts), flush=True)
+        table.note(", ".join(parts))
         if self.bench.args.verbose:
-            print("      " + ", ".join(f"{key[3:]} {nr:.2f}" for key, nr in each.items() if key.startswith("op ") and nr >= 0.01))
+            table.note(", ".join(f"{key[3:]} {nr:.2f}" for key, nr in each.items() if key.startswith("op ") and nr >= 0.01))
 
     def report_phase(self, name: str, phase: Phase, costs: Counts, overwrites: bool = False) -> None:
         least = least_bytes(self.shape, phase) if phase.call_bytes else {}
@@ -136,9 +136,9 @@ class Meter:
 
     @contextlib.contextmanager
     def container(self, name: str) -> Iterator[None]:
-        self.site.call("daos", "container", "create", "--type=POSIX", *self.shape.container, POOL, name)
+        self.site.call(["daos", "container", "create", "--type=POSIX", *self.shape.container, POOL, name])
         yield
-        self.site.call("daos", "container", "destroy", "--force", POOL, name)
+        self.site.call(["daos", "container", "destroy", "--force", POOL, name])
 
     def run(self, workloads: dict[str, Workload]) -> None:
         with contextlib.ExitStack() as stack:
@@ -181,8 +181,8 @@ def run_shape(bench: Any, shape: Setting, prefix: str, label: str, words: list[s
     ways = [way for way in WAYS if way in words] or ["libdfs"]
     # Twice the replicas of all workloads, because a pool that is short of space behaves differently.
     bulk_mib = 64 + math.ceil(2 * 64 * len(names) * (1 + shape.parity_nr) / shape.server_nr)
-    with Site.running(prefix, bench.scratch, shape.server_nr, "--scm-size=64MiB", f"--nvme-size={bulk_mib}MiB",
-                      f"--properties=reclaim:disabled{POOL_OPTIONS.get(shape.name, '')}") as site:
+    pool = ["--scm-size=64MiB", f"--nvme-size={bulk_mib}MiB", f"--properties=reclaim:disabled{POOL_OPTIONS.get(shape.name, '')}"]
+    with Site.running(prefix, bench.scratch, shape.server_nr, pool, None) as site:
         ready, ledger = time.monotonic() + GRACE_S, Ledger(site)
         ledger.calibrate()
         time.sleep(max(0, ready - time.monotonic()))

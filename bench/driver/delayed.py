@@ -3,9 +3,9 @@ import subprocess
 import time
 from collections.abc import Callable
 
-from .cluster import CLIENT
 from .procs import Failed, call, own_child
 from .site import Site
+from .system import CLIENT
 
 TRIP_S = 0.04
 MTU = "65000"
@@ -17,8 +17,8 @@ WINDOWS = ("net.ipv4.tcp_slow_start_after_idle=0", "net.ipv4.tcp_congestion_cont
 class DelayedSite(Site):
     """The links between the servers are not delayed. `relay` is the program of delay_link.c."""
 
-    def __init__(self, prefix: str, directory: str, server_nr: int, relay: str) -> None:
-        super().__init__(prefix, directory, server_nr)
+    def __init__(self, prefix: str, directory: str, ranks: int, relay: str) -> None:
+        super().__init__(prefix, directory, ranks)
         self.program = relay
         self.relay: subprocess.Popen[str] | None = None
 
@@ -35,7 +35,7 @@ class DelayedSite(Site):
 
     def wire(self) -> None:
         super().wire()
-        for node in CLIENT, *(f"s{rank}" for rank in range(self.server_nr)):
+        for node in CLIENT, *self.servers:
             ip = ["ip", "-n", self.namespace(node)]
             call([*ip, "link", "set", "eth0", "mtu", MTU])
             call([*ip, "route", "replace", "10.77.1.0/24", "dev", "eth0", "initcwnd", "100", "initrwnd", "100"])
@@ -64,7 +64,7 @@ class DelayedSite(Site):
         fast, slow = (seconds(trip_s, 2 + nr) - seconds(trip_s, 2) for trip_s in (0, TRIP_S))
         return max(0, round((slow - fast) / TRIP_S / nr, 1))
 
-    def stop(self) -> None:
+    def end_processes(self) -> None:
         if self.relay:
             self.relay.communicate()
-        super().stop()
+        super().end_processes()

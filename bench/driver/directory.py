@@ -5,10 +5,10 @@ import statistics
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .cluster import CLIENT
+from .client import Client
 from .delayed import DelayedSite
-from .interception import Client
 from .site import POOL
+from .system import CLIENT, MEMORY
 from .table import Limit
 
 GROUP = "job"
@@ -33,7 +33,7 @@ class Directory:
     def ranks(self, cont: str, nr: int, library: bool, *options: str) -> Iterator[list[Client]]:
         """In one directory of a new container. Under the library each has a mount of its own, as on another node."""
         site, ranks = self.site, []
-        site.call("daos", "container", "create", "--type=POSIX", "--properties=rd_fac:0", *options, POOL, cont)
+        site.call(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:0", *options, POOL, cont])
         env = dict(site.env, LD_PRELOAD=os.path.join(site.lib, "libpil4dfs.so")) if library else site.env
         with contextlib.ExitStack() as stack:
             for idx in range(nr):
@@ -69,7 +69,7 @@ class Directory:
 
 
 def run_directory(bench: Any) -> None:
-    with DelayedSite.running(bench.args.prefix, "/dev/shm", SERVER_NR, "--scm-size=64MiB", "--nvme-size=32MiB",
+    with DelayedSite.running(bench.args.prefix, MEMORY, SERVER_NR, ["--scm-size=64MiB", "--nvme-size=32MiB"], None,
                              relay=bench.tool("delay_link")) as site:
         directory = Directory(bench, site)
         for rows in directory.wide, directory.two_nodes, directory.spread:

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from .cluster import CLIENT, Cluster
-from .procs import MIB, Failed, call, children_of, cpu_of, own_child
-from .system import end_process
+from .cluster import Cluster
+from .procs import MIB, Failed, call, cpu_of, own_child
+from .system import CLIENT, MEMORY, end_process
 
-POOL = "bench"
+POOL = Cluster.POOL
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Shape:
 @contextlib.contextmanager
 def loop_device(mib: int) -> Iterator[str]:
     """Its bytes are in memory, and kernel threads copy them, so a user pays only for the requests."""
-    with tempfile.NamedTemporaryFile(prefix="daos-bench.", dir="/dev/shm") as image:
+    with tempfile.NamedTemporaryFile(prefix="daos-bench.", dir=MEMORY) as image:
         image.truncate(mib * MIB)
         device = call(["losetup", "--find", "--show", image.name]).strip()
     try:
@@ -43,25 +43,19 @@ def favoured_child() -> None:
 
 
 class Servers(Cluster):
-    def __init__(self, prefix: str, directory: str, shape: Shape, devices: list[str]) -> None:
-        super().__init__(prefix, directory, shape.server_nr)
-        self.shape, self.devices = shape, devices
-        self.env["LD_LIBRARY_PATH"] = f"{prefix}/lib64"
-        self.engines: list[int] = []
+    def __init__(self, prefix: str, directory: str, ranks: int, devices: list[str], memory_mib: int) -> None:
+        super().__init__(prefix, directory, ranks, memory_mib=memory_mib)
+        self.devices = devices
 
     def inside(self, node: str) -> list[str]:
         # Under SCHED_BATCH a request does not preempt its sender, who thus sends all that it has.
         return [*super().inside(node), "taskset", "-c", str(max(os.sched_getaffinity(0))), "chrt", "--batch", "0"]
 
-    def storage(self, rank: int) -> str:
-        return (f"  - class: ram\n    scm_mount: {self.path(f's{rank}')}\n"
-                f"  - class: kdev\n    bdev_list: [{self.devices[rank]}]\n    bdev_roles: [wal, meta, data]\n"
-                f"  memory_budget: {self.shape.memory_mib}MiB\n")
+    def metadata_tier(self, rank: int) -> str:
+        return f"  - class: ram\n    scm_mount: {self.path(f's{rank}')}\n"
 
-    def start(self) -> None:
-        super().start()
-        self.engines = [pid for node, proc in self.procs.items() if node != CLIENT for pid in children_of(proc.pid)]
-        self.dmg("pool", "create", f"--scm-size={self.shape.meta_mib}MiB", f"--nvme-size={self.shape.data_mib}MiB", POOL)
+    def bulk_tier(self, rank: int) -> str:
+        return f"  - class: kdev\n    bdev_list: [{self.devices[rank]}]\n    bdev_roles: [wal, meta, data]\n"
 
     def cpu_s(self) -> float:
         return float(sum(map(cpu_of, self.engines)))
@@ -101,7 +95,6 @@ def next_line(client: subprocess.Popen[str], ask: bool = True) -> str:
 def servers(prefix: str, parent: str, shape: Shape) -> Iterator[Servers]:
     with contextlib.ExitStack() as stack:
         devices = [stack.enter_context(loop_device(2 * shape.meta_mib + shape.data_mib + 512)) for _ in range(shape.server_nr)]
-        system = Servers(prefix, tempfile.mkdtemp(dir=parent), shape, devices)
-        stack.callback(system.stop)
-        system.start()
-        yield system
+        pool = f"--scm-size={shape.meta_mib}MiB", f"--nvme-size={shape.data_mib}MiB"
+        with Servers.running(prefix, parent, shape.server_nr, pool, None, devices=devices, memory_mib=shape.memory_mib) as system:
+            yield system

@@ -7,10 +7,10 @@ import shutil
 import time
 from typing import Any
 
-from .cluster import CLIENT
-from .interception import Client
-from .procs import Failed, call, children_of
+from .client import Client
+from .procs import Failed, call
 from .site import POOL, Site
+from .system import CLIENT, MEMORY
 from .table import Limit
 
 GROUP = "job"
@@ -24,8 +24,8 @@ CALLS = ("overwrite", 64), ("append", 1000), ("append", 3901), ("append", 47008)
 class CountedSite(Site):
     """daos_server starts the daos_engine beside it, which here is a script."""
 
-    def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
-        super().__init__(prefix, directory, server_nr)
+    def __init__(self, prefix: str, directory: str, ranks: int) -> None:
+        super().__init__(prefix, directory, ranks)
         real, self.bin = os.path.join(prefix, "bin"), self.path("bin")
         os.mkdir(self.bin)
         for name in "daos_server", "daos_agent", "dmg", "daos":
@@ -36,9 +36,8 @@ class CountedSite(Site):
             script.write(f'#!/bin/sh\nDAOS_IO_URING=0 exec {shlex.join(argv)} "$@"\n')
 
     def tell_callgrind(self, *command: str) -> None:
-        for rank in range(self.server_nr):
-            for pid in children_of(self.procs[f"s{rank}"].pid):
-                call(["vgdb", f"--vgdb-prefix={self.path('vgdb')}", f"--pid={pid}", "--max-invoke-ms=0", *command])
+        for pid in self.engines:
+            call(["vgdb", f"--vgdb-prefix={self.path('vgdb')}", f"--pid={pid}", "--max-invoke-ms=0", *command])
 
     def counts(self, keep_as: str) -> list[int]:
         """Of each target that has stored something since the last call, lowest first."""
@@ -58,7 +57,7 @@ class CountedSite(Site):
 
 
 def per_call(bench: Any, site: CountedSite, oclass: str) -> list[list[float]]:
-    site.call("daos", "container", "create", "--properties=rd_fac:0,cksum:off", POOL, oclass)
+    site.call(["daos", "container", "create", "--properties=rd_fac:0,cksum:off", POOL, oclass])
     client = Client([*site.inside(CLIENT), bench.tool("obj_updates"), POOL, oclass, oclass], site.env)
     counts = []
     try:
@@ -75,7 +74,7 @@ def per_call(bench: Any, site: CountedSite, oclass: str) -> list[list[float]]:
 def run_instructions(bench: Any) -> None:
     if shutil.which("valgrind") is None:
         raise Failed("valgrind is missing")
-    with CountedSite.running(bench.args.prefix, "/dev/shm", 2, "--scm-size=96MiB", "--nvme-size=200MiB") as site:
+    with CountedSite.running(bench.args.prefix, MEMORY, 2, ["--scm-size=96MiB", "--nvme-size=200MiB"], None) as site:
         site.tell_callgrind("instrumentation", "on")
         plain, replicated = (per_call(bench, site, oclass) for oclass in ("S1", "RP_2G1"))
     for (kind, size), (alone,), (member, leader) in zip(CALLS, plain, replicated):

@@ -9,13 +9,13 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from .cluster import CLIENT
+from .client import PAUSE_S, Client
 from .delayed import DelayedSite
 from .directory import run_directory
 from .instructions import run_instructions
-from .interception import PAUSE_S, Client
 from .procs import MIB, Failed, call, rss_bytes
 from .site import POOL, Counts, Site
+from .system import CLIENT
 from .table import Limit, Sample, number
 from .versus import older_prefix
 
@@ -73,8 +73,9 @@ WRITES = "write", "write-shared", "create"
 CHANGES = *WRITES, "unlink", "rename"
 MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
 # The most that an operation may cost in the guide's container.
-GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16},
-         "64KiB delete": {"requests": 16}, "rename rename": {"requests": 12}}
+GOALS: dict[str, dict[str, float]] = {
+    "ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16},
+    "64KiB delete": {"requests": 16}, "rename rename": {"requests": 12}}
 TRIP_GOALS: dict[str, float] = {"ior-easy write": 2, "64KiB create": 3}
 BUFFERED_TRIP_GOALS = {"ior-hard write": 0.25, "ior-hard read": 0.25}
 BUFFERED_RATE_GOAL, BUFFERED_MIB = 2, 64
@@ -102,7 +103,8 @@ class Gauge:
     def __init__(self, site: Site) -> None:
         self.site = site
         self.idle: Counts = {}  # for each second
-        for read in site.scraped, lambda: site.observed([]):
+        readers: list[Callable[[], Counts]] = [site.scraped, lambda: site.observed([])]
+        for read in readers:
             before = read()
             time.sleep(1.5)
             after = read()
@@ -117,7 +119,7 @@ class Gauge:
         observed, begin = self.site.observed(pids), time.monotonic()
         work()
         rate = op_nr / (time.monotonic() - begin)
-        time.sleep(SETTLE_S if changes and self.site.server_nr > 1 else 0)
+        time.sleep(SETTLE_S if changes and self.site.ranks > 1 else 0)
         costs = self.spent(observed, self.site.observed(pids))
         costs.update(self.spent(scraped, self.site.scraped()))
         costs["cpu"] = costs["client"] + costs["servers"]
@@ -160,7 +162,7 @@ class Run:
         self.bench.profiled(f"{workload.name} {phase}", pids, self.prepare(workload, phase, "profile")[1])
 
     def memory_mib(self) -> dict[str, float]:
-        kinds = {"a process": self.pids, "dfuse": self.gauge.site.dfuse_pids}
+        kinds = {"a process": self.pids, "dfuse": self.gauge.site.mounts}
         return {kind: max(map(rss_bytes, pids)) / MIB for kind, pids in kinds.items() if pids}
 
 
@@ -181,9 +183,9 @@ class Io500:
         env = dict(env, DFS_BUFFERED=str(int(way == "buffered")))
         uses_libdfs = way in ("libdfs", "buffered")
         program = self.bench.tool("job_dfs" if uses_libdfs else "job_posix")
-        site.call("daos", "container", "create", "--type=POSIX", *self.setting.container, POOL, cont)
+        site.call(["daos", "container", "create", "--type=POSIX", *self.setting.container, POOL, cont])
         with contextlib.ExitStack() as stack:
-            stack.callback(site.call, "daos", "container", "destroy", "--force", POOL, cont)
+            stack.callback(site.call, ["daos", "container", "destroy", "--force", POOL, cont])
             sides: tuple[list[Client], list[Client]] = [], []
             for ranks in sides:
                 where = [POOL, cont] if uses_libdfs else [stack.enter_context(site.mounted(cont))]
@@ -212,10 +214,10 @@ class Io500:
         table.add(GROUP, f"{title}: {phase}", scale * ours["rate"], unit, limit,
                   Sample(ours["rate"], ours["cpu"], None, {"client_cpu": ours["client"]}))
         table.rows[-1].update(costs=ours, least=least)
-        print("      " + ", ".join(f"{number(ours[key] * factor)} ({number(least[key] * factor)}) {text}"
-                                   for key, (text, factor) in COSTS.items() if key in ours))
+        table.note(", ".join(f"{number(ours[key] * factor)} ({number(least[key] * factor)}) {text}"
+                             for key, (text, factor) in COSTS.items() if key in ours))
         if self.bench.args.verbose:
-            print("      " + ", ".join(f"{key[3:]} {nr:.2f}" for key, nr in ours.items() if key.startswith("op ") and nr >= 0.01))
+            table.note(", ".join(f"{key[3:]} {nr:.2f}" for key, nr in ours.items() if key.startswith("op ") and nr >= 0.01))
         for key, goal in GOALS.get(phase, {}).items() if self.setting is GUIDE else ():
             text, factor = COSTS[key]
             table.add(GROUP, f"{title}: {phase}, {key}", ours[key] * factor, text.split()[0], Limit("the least", least[key] * factor, True),
@@ -250,7 +252,7 @@ class Io500:
     def phases(self, site: Site) -> Iterator[tuple[Workload, str, str]]:
         """With their verbs. As in the IO500, all phases that write come first."""
         for writing in True, False:
-            time.sleep(PAUSE_S if site.dfuse_pids and not writing else 0)
+            time.sleep(PAUSE_S if site.mounts and not writing else 0)
             yield from ((w, phase, verb) for w in self.workloads for phase, verb in w.verbs.items() if (verb in WRITES) == writing)
 
     def count_trips(self, way: str, site: DelayedSite, run: Run) -> None:
@@ -264,7 +266,7 @@ class Io500:
 
     def compare(self, title: str, runs: list[Run]) -> None:
         ratios, site = [], runs[0].gauge.site
-        is_serial = self.setting is MEMORY and len(runs[0].writers) == 1 and not site.dfuse_pids and not runs[0].buffered
+        is_serial = self.setting is MEMORY and len(runs[0].writers) == 1 and not site.mounts and not runs[0].buffered
         for workload, phase, verb in self.phases(site):
             name = f"{workload.name} {phase}"
             turns = []
@@ -294,10 +296,10 @@ class Io500:
             (self.run_fast if link == "fast" else self.run_delayed)("/dev/shm" if self.setting.in_memory else self.bench.scratch)
 
     def run_delayed(self, parent: str) -> None:
-        with DelayedSite.running(self.bench.args.prefix, parent, self.setting.server_nr, *self.pool_sizes(),
+        with DelayedSite.running(self.bench.args.prefix, parent, self.setting.server_nr, self.pool_sizes(), None,
                                  relay=self.bench.tool("delay_link")) as site:
             gauge = Gauge(site)
-            time.sleep(GRACE_S * (site.server_nr > 1))
+            time.sleep(GRACE_S * (site.ranks > 1))
             for way in self.chosen(WAYS):
                 with self.started(gauge, way, 1) as run:
                     self.count_trips(way, site, run)
@@ -307,7 +309,7 @@ class Io500:
         prefixes = [args.prefix, *([older_prefix(args.older)] if args.older else [])]
         sizes = self.pool_sizes()
         with contextlib.ExitStack() as stack:
-            sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, *sizes)) for prefix in prefixes]
+            sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, sizes, None)) for prefix in prefixes]
             ready = time.monotonic() + GRACE_S * (setting.server_nr > 1)
             gauges = [Gauge(site) for site in sites]
             time.sleep(max(0, ready - time.monotonic()))

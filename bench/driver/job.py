@@ -4,15 +4,10 @@ import subprocess
 from typing import Any
 
 from .procs import Failed, Meter, own_child, wait_quiet
-from .system import System, end_process
+from .system import CLIENT, System, end_process
 from .table import Sample
 
 UNTIL_DONE = 600.0  # seconds for a phase that ends by itself
-
-
-def client_env(system: System) -> dict[str, str]:
-    """A program with this environment uses the libraries of the system's own build."""
-    return dict(system.env, LD_LIBRARY_PATH=f"{system.prefix}/lib64")
 
 
 class Job:
@@ -20,8 +15,8 @@ class Job:
         self.bench, self.system = bench, system
         self.procs: list[subprocess.Popen[str]] = []
         for _ in range(process_nr):  # one after the other, because the first one fills the shared file
-            proc = subprocess.Popen([*system.link.client, bench.tool(argv[0]), *argv[1:]], text=True,
-                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=client_env(system), preexec_fn=own_child)
+            proc = subprocess.Popen([*system.inside(CLIENT), bench.tool(argv[0]), *argv[1:]], text=True,
+                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=system.env, preexec_fn=own_child)
             self.procs.append(proc)
             self.tell([proc], first_phase, 0)
             self.answers([proc], first_phase)

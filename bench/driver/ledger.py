@@ -5,9 +5,9 @@ import re
 import time
 from collections.abc import Callable
 
-from .cluster import FABRIC_PORT, PORT
+from .cluster import FABRIC_PORT, PORT, TELEMETRY_PORT
 from .procs import Failed, call, cpu_of
-from .site import TELEMETRY_PORT, Site
+from .site import Site
 
 HEADER_BYTES = 52  # of IP, and TCP with timestamps
 PROBE_BYTES = HEADER_BYTES + (12 << 10)  # server/engine/reach.c; each scrape makes the engines probe their links
@@ -24,7 +24,7 @@ class Ledger:
     """The servers must have one target each."""
 
     def __init__(self, site: Site) -> None:
-        self.site, self.ranks = site, list(range(site.server_nr))
+        self.site, self.ranks = site, list(range(site.ranks))
         self.idle: dict[str, float] = {}  # from one scrape to the next
         self.scrape_nr = 0
         # A target may connect to a client, so the other traffic is the one with known ports.

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .procs import Failed, call, ended_children_cpu
-from .system import System, unmount
-from .table import GROUPS
+from .system import CLIENT, System
+from .table import Columns
 from .trips import counting
 from .ways import CACHEABLE_S, Ways
 
@@ -73,13 +73,13 @@ class Runs:
         try:
             yield Path(where, self.program.name)
         finally:
-            unmount(where, self.system.mounts.pop(where))
+            self.system.unmount(where)
 
     def run(self, directory: Path, way: str) -> float:
         """Returns the program's CPU seconds. The final sync makes a mount with write-behind store everything."""
         preload = f"{self.system.prefix}/lib64/{way}.so" if way in LIBRARIES else ""
         before = ended_children_cpu()
-        call([*self.system.link.client, "sh", "-c", 'cd "$1" && LD_PRELOAD=$2 "$3" && sync .', "sh", str(directory), preload,
+        call([*self.system.inside(CLIENT), "sh", "-c", 'cd "$1" && LD_PRELOAD=$2 "$3" && sync .', "sh", str(directory), preload,
               str(INPUTS / self.program.name / "run.sh")], 900, env=dict(self.system.env, **ONE_PROCESS))
         return float(ended_children_cpu() - before)
 
@@ -127,9 +127,8 @@ class Runs:
 
 
 def report(bench: Any, name: str, cost: Cost, local: Cost, met: bool | None) -> None:
-    print(f"  {name:24}{''.join(f'{n:12,.0f}' for n in cost[:-1])}{cost.cpu_s:12.2f}{cost.cpu_s / local.cpu_s:12.1f}"
-          f"{'  MISSED' if met is False else ''}", flush=True)
-    bench.table.rows.append({"group": GROUP, "name": name, **cost._asdict(), "local_cpu_s": local.cpu_s, "goal_met": met})
+    columns = Columns(24, ("requests", 0), ("trips", 0), ("flushes", 0), ("CPU s", 2), ("x local", 1))
+    bench.table.line(GROUP, columns, name, [*cost, cost.cpu_s / local.cpu_s], {**cost._asdict(), "local_cpu_s": local.cpu_s}, met)
 
 
 def measure_program(bench: Any, system: System, program: Program, ways: list[str]) -> None:
@@ -146,29 +145,16 @@ def measure_program(bench: Any, system: System, program: Program, ways: list[str
             met = costs[way].trips <= NOISE * costs["mount"].trips if way in LIBRARIES and "mount" in costs else None
             report(bench, f"{program.name}: {way}", costs[way], local, met)
             if bench.args.verbose:
-                print("      " + ", ".join(f"{op} {nr:,}" for op, nr in kinds.most_common()))
+                bench.table.note(", ".join(f"{op} {nr:,}" for op, nr in kinds.most_common()))
 
 
 def run_programs(bench: Any) -> None:
-    bench.table.group = GROUP
-    print(f"\n{GROUP}: {GROUPS[GROUP]}\n  {'':24}" + "".join(f"{title:>12}" for title in (
-        "requests", "trips", "flushes", "CPU s", "x local")), flush=True)
     # With certificates, a client that finds no local socket of a server on its own host would use TLS.
-    system = System(bench.args.prefix, os.path.join(bench.scratch, GROUP), secure=False)
-    try:
-        system.configure(1, 2)
-        system.start()
-        system.create(redundant=True)
+    with System.running(bench.args.prefix, bench.scratch, bdev_gib=2, redundant=True, secure=False) as system:
         for program in PROGRAMS:
             ways = [way for way in MOUNT_OPTIONS if re.search(bench.args.only or "", f"{program.name}: {way}")]
             if ways and not os.path.exists(program.needs):
-                print(f"  {program.name} is skipped, because Debian's package {program.package} is not installed.")
+                bench.table.skip(GROUP, program.name, f"Debian's package {program.package} is not installed")
             elif ways:
-                try:
+                with bench.failing(GROUP, program.name):
                     measure_program(bench, system, program, ways)
-                except Failed as e:
-                    bench.table.fail(GROUP, program.name, e)
-    except Failed as e:
-        bench.table.fail(GROUP, "local system", e)
-    finally:
-        system.stop()

@@ -6,13 +6,12 @@ import os
 import statistics
 from typing import Any
 
-from .interception import Client
-from .job import client_env
-from .mover import medians, rounds, stream_rates
+from .client import Client
 from .procs import Failed, Meter, call
 from .system import System
 from .table import Limit, Sample
-from .versus import Samples, Versus, older_system
+from .tools.mover import stream_rates
+from .versus import Samples, Versus, medians, older_prefix, rounds
 
 GROUP = "python"
 TENSOR_MIB = 64
@@ -54,7 +53,7 @@ class Loader:
     def fill(self, size_bytes: int) -> None:
         """The first epoch lists the files and warms the engines."""
         system, each_nr = self.system, max(1, round(1000 * self.bench.args.time / WRITER_NR))
-        writers = [Client([self.bench.tool("job_dfs"), str(idx), str(WRITER_NR), system.POOL, system.CONT], client_env(system))
+        writers = [Client([self.bench.tool("job_dfs"), str(idx), str(WRITER_NR), system.POOL, system.CONT], system.env)
                    for idx in range(WRITER_NR)]
         for writer in writers:
             writer.turn("enter", size_bytes)
@@ -98,6 +97,10 @@ class States:
         result = self.client.result()
         meter.stop()
         return {"s/GB": (result["cpu_s"] + meter.own) / result["bytes"] * 1e9, "MiB": max(result["more_mib"], 0.001)}
+
+
+def older_system(bench: Any) -> contextlib.AbstractContextManager[System]:
+    return System.running(older_prefix(bench.args.older), bench.scratch)
 
 
 class Python:

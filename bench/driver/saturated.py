@@ -7,9 +7,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from .cluster import CLIENT
 from .drives import POOL, Servers, Shape, loop_device, next_line, servers
 from .procs import MIB, Failed, call, rss_bytes
+from .system import CLIENT
 from .table import Limit, Sample
 from .versus import older_prefix
 
@@ -58,7 +58,7 @@ class Side:
         self.bench, self.system, self.setting = bench, system, setting
         self.done = dict.fromkeys(setting.verbs, 0)
         self.idle_rate = self.start_s = 0.0
-        system.call("daos", "container", "create", "--type=POSIX", *setting.options, POOL, CONT)
+        system.call(["daos", "container", "create", "--type=POSIX", *setting.options, POOL, CONT])
         time.sleep(1)
         self.idle_rate = sorted(self.cost_of(lambda: time.sleep(1)) for _ in range(3))[1]
 
@@ -166,7 +166,7 @@ class Saturated:
         """Does a target that is 80 % full get slower? A miss fails the run."""
         shape, quarters, peak_mib = Shape(1, 256, 2048, 128), [], 0.0
         with servers(self.args.prefix, self.bench.scratch, shape) as system:
-            system.call("daos", "container", "create", "--type=POSIX", POOL, CONT)
+            system.call(["daos", "container", "create", "--type=POSIX", POOL, CONT])
             stored = system.space(1)[1] * 3 // 4  # partly overwritten extents take the rest
             with system.client(self.bench.tool("dfs_churn"), POOL, CONT, str(stored)) as client:
                 def counters() -> tuple[float, ...]:
@@ -180,8 +180,9 @@ class Saturated:
                     op_nr, cpu_us, requests = (now - then for now, then in zip(counters(), before))
                     quarters.append((cpu_us / op_nr, requests / op_nr))
                     full = " and ".join(f"{used / total:.0%}" for used, total in map(system.space, (0, 1)))
-                    print(f"  quarter {number}: {op_nr:,} operations of {cpu_us / op_nr:.0f} us and {requests / op_nr:.2f} drive requests; "
-                          f"the tiers are {full} full; {peak_mib:.0f} MiB of memory", flush=True)
+                    note = self.bench.table.note
+                    note(f"quarter {number}: {op_nr:,} operations of {cpu_us / op_nr:.0f} us and {requests / op_nr:.2f} drive requests; "
+                         f"the tiers are {full} full; {peak_mib:.0f} MiB of memory")
                 self.bench.profiled("the mix", system.engines, lambda: time.sleep(10))
         for name, value, unit, limit, goal in (
                 ("CPU time, last quarter", quarters[3][0], "us", Limit("the second quarter", quarters[1][0], True), 1.2),

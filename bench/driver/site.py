@@ -1,21 +1,15 @@
-"""A cluster with a pool and mounts, and the counters of the work that it does."""
-import contextlib
+"""A cluster whose pool has the default redundancy, and the counters of the work that it does."""
 import json
-import os
 import re
-import shutil
-import subprocess
 import sys
-import tempfile
 import time
-from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import Any
 
-from .cluster import CLIENT, Cluster
-from .procs import call, children_of, cpu_of, own_child
-from .system import unmount, wait_mounted
+from .cluster import TELEMETRY_PORT, Cluster
+from .procs import call, cpu_of
+from .system import CLIENT
 
-POOL, TELEMETRY_PORT = "bench", 9191
+POOL = Cluster.POOL
 HEADER_BYTES = 66  # of Ethernet, IP, and TCP with timestamps
 METRICS = {"daos_device_flushes_total": "flushes", "daos_device_written_bytes_total": "disk"}
 SCRAPE = f"""import socket, sys
@@ -26,69 +20,21 @@ for host in sys.argv[1:]:
 """
 
 Counts = dict[str, float]
-SomeSite = TypeVar("SomeSite", bound="Site")
 
 
 class Site(Cluster):
-    SERVER_KEYS = f"telemetry_port: {TELEMETRY_PORT}\ntelemetry_iface: eth0\n"
+    def __init__(self, prefix: str, directory: str, ranks: int, **options: Any) -> None:
+        super().__init__(prefix, directory, ranks, redundant=True, **options)
 
-    def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
-        super().__init__(prefix, directory, server_nr)
-        self.lib = os.path.join(prefix, "lib64")
-        self.env["LD_LIBRARY_PATH"] = self.lib
-        del self.env["DAOS_DEFAULT_RD_FAC"]  # its pool has the default redundancy
-        self.server_pids: list[int] = []
-        self.dfuse_pids: list[int] = []
-        self.dfuse_env = self.env
-
-    @classmethod
-    @contextlib.contextmanager
-    def running(cls: type[SomeSite], prefix: str, parent: str, server_nr: int, *pool_options: str, **more: Any) -> Iterator[SomeSite]:
-        site = cls(prefix, tempfile.mkdtemp(prefix="daos-bench.", dir=parent), server_nr, **more)
-        try:
-            site.start()
-            site.dmg("pool", "create", *pool_options, POOL)
-            servers = [proc.pid for node, proc in site.procs.items() if node != CLIENT]
-            site.server_pids = servers + [engine for pid in servers for engine in children_of(pid)]
-            yield site
-        finally:
-            site.stop()
-            shutil.rmtree(site.dir)
-
-    def is_healthy(self) -> bool:
-        """Every release can say whether all ranks have joined."""
-        return [member["state"] for member in self.dmg("system", "query")["members"]] == ["joined"] * self.server_nr
-
-    @contextlib.contextmanager
-    def mounted(self, cont: str, *options: str) -> Iterator[str]:
-        where = tempfile.mkdtemp(prefix="m.", dir=self.dir)
-        with open(where + ".log", "w") as log:
-            argv = [os.path.join(self.bin, "dfuse"), "--foreground", "-m", where, "--pool", POOL, "--container", cont, *options]
-            proc = subprocess.Popen(self.inside(CLIENT) + argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=self.dfuse_env,
-                                    preexec_fn=own_child)
-        wait_mounted(where, proc, log.name)
-        self.dfuse_pids.append(proc.pid)
-        try:
-            yield where
-        finally:
-            self.dfuse_pids.remove(proc.pid)
-            unmount(where, proc)
-
-    def count_fuse(self, library: str) -> None:
-        """Later mounts preload count_fuse.c."""
-        with open(self.path("fuse"), "wb") as f:
-            f.write(bytes(8))
-        self.dfuse_env = dict(self.env, LD_PRELOAD=library, BENCH_FUSE=f.name)
-
-    def fuse_requests(self) -> int:
-        with open(self.path("fuse"), "rb") as f:
-            return int.from_bytes(f.read(8), sys.byteorder)
+    @property
+    def server_pids(self) -> list[int]:
+        return [*(self.procs[node].pid for node in self.servers), *self.engines]
 
     def node_pids(self) -> list[int]:
-        return [self.procs[CLIENT].pid, *self.dfuse_pids]
+        return [proc.pid for proc in (self.procs[CLIENT], *self.mounts.values())]
 
     def metrics(self, *ranks: int) -> str:
-        return str(call([*self.inside(CLIENT), sys.executable, "-S", "-c", SCRAPE, *map(self.address, ranks or range(self.server_nr))]))
+        return str(call([*self.inside(CLIENT), sys.executable, "-S", "-c", SCRAPE, *map(self.address, ranks or range(self.ranks))]))
 
     def scraped(self, *ranks: int) -> Counts:
         """What the engines count. "op NAME" is one kind of request to the targets; an older release may lack some counters."""

@@ -16,9 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from .io500 import GUIDE
-from .link import LOOPBACK
 from .procs import MIB, Failed, call
-from .system import System, unmount
+from .system import CLIENT, MEMORY, System
 from .table import Limit
 
 GROUP = "trips"
@@ -118,8 +117,8 @@ def counting(bench: Any, system: System, counts_file: Path) -> Iterator[None]:
             if counter.poll() is not None:
                 raise Failed("count_trips has ended")
             time.sleep(0.01)
-        system.link = dataclasses.replace(LOOPBACK, client=["nsenter", f"--net=/run/netns/{namespace}"])
-        stack.callback(setattr, system, "link", LOOPBACK)
+        system.client_entry = ["nsenter", f"--net=/run/netns/{namespace}"]
+        stack.callback(setattr, system, "client_entry", [])
         yield
 
 
@@ -134,7 +133,7 @@ class Trips:
 
     def shell(self, command: str, where: str, way: str = "mount") -> None:
         preload = f"export LD_PRELOAD={self.system.prefix}/lib64/libpil4dfs.so; " if way == "library" else ""
-        call([*self.system.link.client, "sh", "-c", f"{preload}cd {where} && {{ {command}; }} >/dev/null"], 1800,
+        call([*self.system.inside(CLIENT), "sh", "-c", f"{preload}cd {where} && {{ {command}; }} >/dev/null"], 1800,
              env=dict(self.system.env, LOCAL=str(self.local)))
 
     @contextlib.contextmanager
@@ -143,7 +142,7 @@ class Trips:
         try:
             yield where
         finally:
-            unmount(where, self.system.mounts.pop(where))
+            self.system.unmount(where)
 
     def measure(self, name: str, work: Work, way: str) -> None:
         with self.mounted(*WAYS[way]) as where:
@@ -172,21 +171,15 @@ class Trips:
 def run_trips(bench: Any) -> None:
     works = [work for work in WORKS if work.command != IMPORT or TORCH.exists()]
     if len(works) < len(WORKS):
-        print("  The imports are left out, because Debian's python3-torch is missing.")
+        bench.table.skip(GROUP, "the imports", "Debian's python3-torch is missing")
     for setting, ranks, targets, options in ("plain", 1, 3, ("--properties=rd_fac:0",)), ("guide", GUIDE.server_nr, 1, GUIDE.container):
         rows = [(f"{setting}, {way}: {work.name}", work, way) for work in works for way in work.ways]
         rows = [row for row in rows if any(text in row[0] for text in (bench.args.only or "").split("|"))]
         if not rows:
             continue
-        with tempfile.TemporaryDirectory(prefix="daos-bench.", dir="/dev/shm") as local:
+        with tempfile.TemporaryDirectory(prefix="daos-bench.", dir=MEMORY) as local:
             write_inputs(Path(local), any(row[1].command == IMPORT for row in rows))
             # With certificates, a client that finds no local socket of a server on its own host would use TLS.
-            system = System(bench.args.prefix, f"{local}/system", ranks, secure=False, targets=targets)
-            system.configure(1, max(1, 3 // ranks))
-            try:
-                system.start()
+            with bench.failing(GROUP, setting), System.running(bench.args.prefix, MEMORY, ranks, None, secure=False, targets=targets,
+                                                               bdev_gib=max(1, 3 // ranks)) as system:
                 Trips(bench, Path(local), system).run(rows, options)
-            except Failed as e:
-                bench.table.fail(GROUP, setting, e)
-            finally:
-                system.stop()

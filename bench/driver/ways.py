@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .procs import MIB, Failed, cpu_of, own_child
-from .s3 import start_gateway
-from .system import System, end_process, unmount
-from .table import GROUPS
+from .system import System, end_process
+from .table import Columns
+from .tools.s3 import start_gateway
 
 GROUP = "ways"
 OPERATIONS = "create", "read", "append", "lock", "list", "rename", "remove"
@@ -91,7 +91,7 @@ class Ways:
         with contextlib.ExitStack() as stack:
             where = system.mount(GROUP) if interface in MOUNTED else ""
             if where:
-                stack.callback(lambda: unmount(where, system.mounts.pop(where)))
+                stack.callback(lambda: system.unmount(where))
             argv = ["/usr/bin/python3", str(Path(__file__).resolve().parents[1] / "ways_io.py"), interface, system.POOL, system.CONT, where]
             process = stack.enter_context(subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env, text=True,
                                                            preexec_fn=own_child))
@@ -129,7 +129,7 @@ class Ways:
         where = self.system.mount(GROUP)
         for work in works:
             os.makedirs(where + work.directory)
-        unmount(where, self.system.mounts.pop(where))
+        self.system.unmount(where)
         with self.program("libdfs") as run:
             for work in works:
                 if work.operation != "create":
@@ -150,34 +150,22 @@ class Ways:
 
 
 def report(bench: Any, costs: dict[Work, Cost]) -> None:
-    print(f"\n{GROUP}: {GROUPS[GROUP]}\n  {'':38}" + "".join(f"{title:>9}" for title in (
-        "requests", "least", "best", "flushes", "least", "best", "CPU us", "best")))
+    columns = Columns(38, ("requests", 2), ("least", 2), ("best", 2), ("flushes", 2), ("least", 2), ("best", 2), ("CPU us", 0), ("best", 0))
     for work in sorted(costs, key=lambda w: (OPERATIONS.index(w.operation), list(SIZES).index(w.size), w.depth == "deep")):
         cost, least = costs[work], work.least()
         rivals = [other for rival, other in costs.items() if rival[1:] == work[1:]]
         best = Cost(*(min(other[i] for other in rivals) for i in range(len(cost))))
         met = cost.requests <= 2 * max(best.requests, 1)
         counts = cost.requests, least[0], best.requests, cost.flushes, least[1], best.flushes
-        print(f"  {work.name:38}{''.join(f'{n:9.2f}' for n in counts)}{cost.cpu_us:9.0f}{best.cpu_us:9.0f}{'' if met else '  MISSED'}")
-        bench.table.rows.append({"group": GROUP, "name": work.name, **cost._asdict(), "best": best._asdict(), "goal_met": met})
+        bench.table.line(GROUP, columns, work.name, [*counts, cost.cpu_us, best.cpu_us], {**cost._asdict(), "best": best._asdict()}, met)
 
 
 def run_ways(bench: Any) -> None:
     works = [Work(name, *rest) for name, operations in INTERFACES.items() for rest in itertools.product(operations, SIZES, DEPTHS)]
     works = [work for work in works if re.search(bench.args.only or "", work.name)]
-    system = System(bench.args.prefix, os.path.join(bench.scratch, GROUP))
     costs: dict[Work, Cost] = {}
-    try:
-        system.configure(1, 2)
-        system.start()
-        system.create(redundant=True)
+    with bench.failing(GROUP, "local system"), System.running(bench.args.prefix, bench.scratch, bdev_gib=2, redundant=True) as system:
         for interface, some in itertools.groupby(works, lambda work: work.interface):
-            try:
+            with bench.failing(GROUP, interface):
                 costs.update(Ways(bench, system).measure(list(some)))
-            except (Failed, BrokenPipeError) as e:
-                bench.table.fail(GROUP, interface, e)
-    except Failed as e:
-        bench.table.fail(GROUP, "local system", e)
-    finally:
-        system.stop()
     report(bench, costs)

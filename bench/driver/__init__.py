@@ -1,0 +1,1 @@
+"""The groups of bench/run, and what they share."""
