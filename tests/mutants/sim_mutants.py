@@ -197,10 +197,11 @@ TESTS = {
     "emptied": ("tests/sim/test_sim_failed_write", ["emptied"], SEEDS),
     "truncated": ("tests/sim/test_sim_failed_write", ["truncated"], SEEDS),
     "interrupted": ("tests/sim/test_sim_interrupted", [], {"SIM_RUNS": "13"}),
-    **{f"long-{scene}": ("tests/sim/test_sim_long_writes", [scene], {"SIM_RUNS": "13"}) for scene in (
-        "crowd", "epochs_ascend", "handle_ends", "job_continues", "late_copies", "long_writer_dies", "needs_no_poll", "pieces_reach_quota",
-        "drive_is_dead", "flushes_are_shared", "many_ranges", "suspended_holds_no_buffers",
-        "snapshot_beside_resync", "suspended_in_full_pool", "trips", "truncated_meanwhile", "unaligned", "writer_dies")},
+    **{f"long-{scene}": (f"tests/sim/test_sim_long_writes_{program}", [scene], {"SIM_RUNS": "13"}) for program, scenes in (
+        ("deaths", ("long_writer_dies", "pieces_reach_quota", "snapshot_beside_resync", "writer_dies")),
+        ("races", ("epochs_ascend", "job_continues", "late_copies", "truncated_meanwhile")),
+        ("room", ("crowd", "drive_is_dead", "handle_ends", "many_ranges", "suspended_holds_no_buffers", "suspended_in_full_pool")),
+        ("costs", ("flushes_are_shared", "needs_no_poll", "trips", "unaligned"))) for scene in scenes},
     "behind-holes": ("tests/sim/test_sim_behind", ["crash_leaves_no_hole"], SEEDS),
     "small_punch": ("tests/sim/test_sim_small_punch", [], SEEDS),
     "streams": ("tests/sim/test_sim_streams", [], SEEDS),

@@ -114,9 +114,11 @@ test('sim_failed_write', executable('test_sim_failed_write', 'scenarios/scale/te
 test_sim_interrupted = executable('test_sim_interrupted', 'scenarios/scale/test_interrupted.c', dependencies: sim_cluster_dep)
 test('sim_interrupted', test_sim_interrupted, suite: 'sim', timeout: 600)
 test('sim_interrupted_many', test_sim_interrupted, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
-test_sim_long_writes = executable('test_sim_long_writes', 'scenarios/scale/test_long_writes.c', dependencies: sim_cluster_dep)
-test('sim_long_writes', test_sim_long_writes, suite: 'sim', timeout: 600)
-test('sim_long_writes_many', test_sim_long_writes, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
+foreach name : ['deaths', 'races', 'room', 'costs']
+  program = executable('test_sim_long_writes_' + name, 'scenarios/long_writes/test_@0@.c'.format(name), dependencies: sim_cluster_dep)
+  test('sim_long_writes_' + name, program, suite: 'sim', timeout: 600)
+  test('sim_long_writes_@0@_many'.format(name), program, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
+endforeach
 test('sim_rewritten', executable('test_sim_rewritten', 'scenarios/scale/test_rewritten.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
 test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test_small_punch.c', dependencies: sim_cluster_dep),
