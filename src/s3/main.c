@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/duration.h"
+#include "base/time_units.h"
 #include "toolkit/cmdline/cli.h"
 #include "toolkit/cmdline/units.h"
 #include "client/core/advice.h"
@@ -17,7 +18,7 @@
 
 #define DEFAULT_HOST "127.0.0.1"
 
-enum { EXPIRY_PERIOD_MAX_S = 3600, THREAD_MAX = 256 };
+enum { EXPIRY_PERIOD_MAX_S = HOUR_S, THREAD_MAX = 256 };
 /* The descriptors of an idle gateway. Its connections to clients and targets need more. */
 enum { BASE_FILES = 32, THREAD_FILES = 5 };
 /* A thread keeps so much freed memory for its next blocks, because fresh pages cost faults. */
@@ -137,7 +138,7 @@ expiry_option(struct cli *cli, uint64_t *ret_s)
 				"--upload-expiry takes a time such as 90m, 12h or 7d, not \"%s\"",
 				text);
 	if (text != NULL)
-		cli_time_tell(cli, "--upload-expiry", text, (double)*ret_s, 3600);
+		cli_time_tell(cli, "--upload-expiry", text, (double)*ret_s, HOUR_S);
 	return 0;
 }
 
@@ -176,7 +177,7 @@ settings_read(struct cli *cli, struct settings *conf)
 		return cli_fail(cli, -DER_INVAL, "HTTPS needs both --cert and --key");
 	if ((rc = number_option(cli, "threads", THREAD_MAX, &conf->thread_nr)) != 0 ||
 	    (rc = number_option(cli, "max-connections", 100000, &conf->connection_max)) != 0 ||
-	    (rc = number_option(cli, "timeout", 86400, &conf->timeout_s)) != 0 ||
+	    (rc = number_option(cli, "timeout", DAY_S, &conf->timeout_s)) != 0 ||
 	    (rc = expiry_option(cli, &conf->upload_expiry_s)) != 0)
 		return rc;
 	if (BASE_FILES + conf->thread_nr * THREAD_FILES > files.rlim_max)

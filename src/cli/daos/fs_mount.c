@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/time_units.h"
 #include "cli/daos/daos_cmd.h"
 #include "toolkit/target/links.h"
 #include "client/dfs/core/snapshots.h"
@@ -173,7 +174,7 @@ rates_show(struct cli *cli)
 	struct dfuse_calls before, now;
 
 	if (!number_parse(cli_value(cli, "interval") ?: "1", '\0', &seconds, &end) ||
-	    seconds == 0 || seconds > 86400)
+	    seconds == 0 || seconds > DAY_S)
 		return cli_fail(cli, -DER_INVAL, "--interval takes 1 to 86400 seconds");
 	if (text != NULL && (!number_parse(text, '\0', &nr, &end) || nr == 0))
 		return cli_fail(cli, -DER_INVAL, "--count: \"%s\" is not a number above 0", text);

@@ -2,6 +2,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "base/time_units.h"
 #include "cli/daos/quota.h"
 #include "client/quota/quota.h"
 
@@ -16,12 +17,12 @@ mode_name(uint64_t flags)
 static void
 age_text(uint64_t s, char *text, size_t len)
 {
-	if (s < 3600)
+	if (s < HOUR_S)
 		snprintf(text, len, "%um%02us", (unsigned)(s / 60), (unsigned)(s % 60));
-	else if (s < 86400)
-		snprintf(text, len, "%uh%02um", (unsigned)(s / 3600), (unsigned)(s / 60 % 60));
+	else if (s < DAY_S)
+		snprintf(text, len, "%uh%02um", (unsigned)(s / HOUR_S), (unsigned)(s / 60 % 60));
 	else
-		snprintf(text, len, "%ud%02uh", (unsigned)(s / 86400), (unsigned)(s / 3600 % 24));
+		snprintf(text, len, "%ud%02uh", (unsigned)(s / DAY_S), (unsigned)(s / HOUR_S % 24));
 }
 
 static const char *

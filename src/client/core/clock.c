@@ -13,7 +13,7 @@
 enum {
 	NEAR_S = 2,
 	WRONG_S = 5,
-	TELL_EVERY_S = 3600,
+	TELL_EVERY_S = HOUR_S,
 };
 
 static uint64_t

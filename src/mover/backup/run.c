@@ -16,7 +16,7 @@
 enum {
 	CHECKPOINT_S = 60,
 	CHECKPOINT_BYTES = 8 << 20, /* of records */
-	OVERDUE_S = 6 * 3600,
+	OVERDUE_S = 6 * HOUR_S,
 	SAMPLED_PAGES = 16, /* of the manifest, which each run verifies */
 	ROOM_ATTEMPTS = 2,
 };

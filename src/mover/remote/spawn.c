@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/time_units.h"
 #include "mover/remote/remote.h"
 #include "mover/mover.h"
 
@@ -16,7 +17,7 @@
 #define DEFAULT_PROGRAM "daos_remote"
 #define HOST_CHARS      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@:%"
 
-enum { HOST_SIZE = 256, TIMEOUT_DEFAULT_S = 120, TIMEOUT_MAX_S = 86400 };
+enum { HOST_SIZE = 256, TIMEOUT_DEFAULT_S = 120, TIMEOUT_MAX_S = DAY_S };
 
 const char *
 remote_url(const char *text)

@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 
+#include "base/time_units.h"
 #include "s3/files/files.h"
 
 #define RECORD "upload"
@@ -11,7 +12,7 @@
 #define SHARED "data"
 #define SEALED "sealed"
 
-enum { PART_NAME_BYTES = 16, TEMPORARY_EXPIRY_S = 6 * 3600 };
+enum { PART_NAME_BYTES = 16, TEMPORARY_EXPIRY_S = 6 * HOUR_S };
 
 static char *
 part_name(char kind, uint32_t number, char name[PART_NAME_BYTES])

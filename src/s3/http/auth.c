@@ -3,6 +3,7 @@
  * request renews while the others go on with the old one. No request uses a copy of more than
  * TRUSTED_S, and an unknown key is looked for in a copy that is younger than the request.
  */
+#include "base/time_units.h"
 #include "toolkit/s3_wire/sigv2.h"
 #include "s3/http/request.h"
 
@@ -13,7 +14,7 @@ enum {
 	POLL_MS = 2,
 	HEALTH_WAIT_MS = 1000,
 	SKEW_S = 15 * 60,
-	EXPIRES_MAX_S = 7 * 86400,
+	EXPIRES_MAX_S = 7 * DAY_S,
 };
 
 struct keyring {

@@ -1,5 +1,6 @@
 /* The error codes of S3, with their HTTP status. */
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include "s3/http/request.h"
 
@@ -85,7 +86,7 @@ fault_set(struct fault *f, const char *code, const char *fmt, ...)
 
 	f->code = code;
 	f->status = 400;
-	for (size_t i = 0; i < ARRAY_SIZE(statuses); i++)
+	for (size_t i = 0; i < countof(statuses); i++)
 		if (equal(statuses[i].code, code))
 			f->status = statuses[i].status;
 	va_start(ap, fmt);
@@ -103,7 +104,7 @@ fault_of_errno(struct fault *f, int rc, const char *missing)
 							   : "upload");
 		return;
 	}
-	for (size_t i = 0; i < ARRAY_SIZE(errnos); i++) {
+	for (size_t i = 0; i < countof(errnos); i++) {
 		if (errnos[i].rc == rc) {
 			fault_set(f, errnos[i].code, "%s", errnos[i].message);
 			return;

@@ -15,6 +15,7 @@
 #include <microhttpd.h>
 
 #include "base/list.h"
+#include "base/time_units.h"
 #include "s3/http/certificate.h"
 #include "s3/http/request.h"
 
@@ -25,7 +26,7 @@ enum {
 	DISCARD_MAX = 1 << 20, /* of the body of a stranger's request */
 	BYTES_PER_S_MIN = 1024,
 	END_S = 10,
-	LONG_SLEEP_S = 86400,
+	LONG_SLEEP_S = DAY_S,
 };
 
 struct worker {

@@ -2,6 +2,8 @@
  * From a request to its operation. A parameter or header that would change the meaning of a request
  * and is not known here is refused: PUT /bucket/key?retention must not replace the object.
  */
+#include <stdcountof.h>
+
 #include "s3/ops/ops.h"
 
 enum { HEADER_BYTES_MAX = 32 << 10 };
@@ -109,7 +111,7 @@ static const struct {
 const char *
 operation_name(uint32_t operation)
 {
-	return operation < ARRAY_SIZE(operations) ? operations[operation].name : NULL;
+	return operation < countof(operations) ? operations[operation].name : NULL;
 }
 
 /* --- what several operations share --- */
@@ -214,7 +216,7 @@ operation_find(const struct request *r)
 {
 	enum scope scope = *r->key != '\0' ? OBJECT : *r->bucket_name != '\0' ? BUCKET : SERVICE;
 
-	for (uint32_t i = PREFLIGHT + 1; i < ARRAY_SIZE(operations); i++) {
+	for (uint32_t i = PREFLIGHT + 1; i < countof(operations); i++) {
 		const struct operation *op = &operations[i];
 
 		if ((op->scopes & scope) != 0 && equal(op->method, r->method) &&
@@ -253,7 +255,7 @@ headers_check(struct request *r)
 	const char *owner = header(r, "x-amz-expected-bucket-owner");
 
 	for (const struct pair *h = r->headers.v; h < r->headers.v + r->headers.nr; h++)
-		for (size_t i = 0; i < ARRAY_SIZE(lacking); i++)
+		for (size_t i = 0; i < countof(lacking); i++)
 			if (starts_with(h->name, lacking[i].prefix) &&
 			    (lacking[i].harmless == NULL ||
 			     strcasecmp(lacking[i].harmless, h->value) != 0))

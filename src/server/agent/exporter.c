@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/time_units.h"
 #include "client/metrics/counts_layout.h"
 #include "server/agent/exporter.h"
 
@@ -19,7 +20,7 @@ duration_s(const char *text)
 
 		if (nr > UINT32_MAX || (*unit != 's' && *unit != 'm' && *unit != 'h'))
 			return 0;
-		sum += nr * (*unit == 'h' ? 3600 : *unit == 'm' ? 60 : 1);
+		sum += nr * (*unit == 'h' ? HOUR_S : *unit == 'm' ? 60 : 1);
 		text = unit + 1;
 	}
 	return *text == '\0' ? sum : 0;

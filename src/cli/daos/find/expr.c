@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
+#include "base/time_units.h"
 #include "toolkit/cmdline/times.h"
 
 struct parser {
@@ -304,9 +305,9 @@ static const struct primary primaries[] = {
     {"group", take_owner, EXPR_RANGE, DFS_FIELD_GID},
     {"uid", take_count, EXPR_RANGE, DFS_FIELD_UID},
     {"gid", take_count, EXPR_RANGE, DFS_FIELD_GID},
-    {"atime", take_age, EXPR_RANGE, DFS_FIELD_ATIME, 86400},
-    {"ctime", take_age, EXPR_RANGE, DFS_FIELD_CTIME, 86400},
-    {"mtime", take_age, EXPR_RANGE, DFS_FIELD_MTIME, 86400},
+    {"atime", take_age, EXPR_RANGE, DFS_FIELD_ATIME, DAY_S},
+    {"ctime", take_age, EXPR_RANGE, DFS_FIELD_CTIME, DAY_S},
+    {"mtime", take_age, EXPR_RANGE, DFS_FIELD_MTIME, DAY_S},
     {"amin", take_age, EXPR_RANGE, DFS_FIELD_ATIME, 60},
     {"cmin", take_age, EXPR_RANGE, DFS_FIELD_CTIME, 60},
     {"mmin", take_age, EXPR_RANGE, DFS_FIELD_MTIME, 60},

@@ -1,6 +1,8 @@
 /* See layout.h. */
 #include "client/dfs/core/layout.h"
 
+#include <stdcountof.h>
+
 #include <daos/common.h>
 
 #include "client/dfs/core/superblock.h"
@@ -16,7 +18,7 @@ automatic_guess(const struct sb *sb, uint64_t cell)
 	static const uint32_t named[] = {1, 2, 4, 6, 8, 12, 16, 32, MAX_NUM_GROUPS};
 	uint8_t automatic = AUTO_WIDTH;
 
-	for (size_t i = 0; i < ARRAY_SIZE(named); i++)
+	for (size_t i = 0; i < countof(named); i++)
 		if ((sb->file_oclass & MAX_NUM_GROUPS) == named[i])
 			automatic = 0;
 	return automatic |

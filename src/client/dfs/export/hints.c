@@ -10,6 +10,7 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 
 enum {
 	KNOWN_MAX = 1 << 18,
@@ -19,8 +20,8 @@ enum {
 	FIRST_HI = 1 << 30, /* far beyond the orphan objects */
 	HINT_WORDS = 6,
 	KEY_BYTES = 17,
-	KEEP_S = 30 * 86400, /* a block without a newer hint is removed */
-	RENEW_S = 86400,
+	KEEP_S = 30 * DAY_S, /* a block without a newer hint is removed */
+	RENEW_S = DAY_S,
 	EXPIRY_NR = 2, /* blocks that are examined for each that is stored */
 };
 

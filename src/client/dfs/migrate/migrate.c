@@ -5,6 +5,7 @@
  *
  * All changes are made under one session, which a rollback ends before it changes anything.
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -352,7 +353,7 @@ dfs_migration_end(struct dfs_migration *m)
 
 	g->ending = true;
 	rc = work(g);
-	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+	for (size_t i = 0; i < countof(lists); i++)
 		list_for_each_safe (pos, next, lists[i])
 			file_end(g, list_entry(pos, struct task, link), ENOENT);
 	if (dc_session_ended(g->dfs->coh, g->session, true))

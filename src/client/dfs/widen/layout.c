@@ -5,6 +5,7 @@
 #include "client/dfs/widen/layout.h"
 
 #include <endian.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <daos/common.h>
@@ -190,7 +191,7 @@ layout_create(struct dfs_inode *dir, struct layout_df *record, struct dir_layout
 	o->generation = le32toh(record->generation);
 	o->oids[0] = dir->oid;
 	o->oids[1] = dir_with_groups(dir->oid, le16toh(record->group_nr));
-	for (; rc == 0 && o->nr < ARRAY_SIZE(o->ohs); o->nr += rc == 0)
+	for (; rc == 0 && o->nr < countof(o->ohs); o->nr += rc == 0)
 		rc = dir_object_open(dir->dfs, o->oids[o->nr], o->generation, &o->ohs[o->nr]);
 	if (rc == 0)
 		*ret_layout = layout;

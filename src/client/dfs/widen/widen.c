@@ -1,5 +1,6 @@
 /* The widening of a directory: the steps of README.md. It needs no mount, so it may outlive one. */
 #include <endian.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <daos/common.h>
@@ -65,7 +66,7 @@ record_store(daos_handle_t header, daos_handle_t th, struct layout_df *record)
 	d_iov_set(&iovs[1], &record->generation, sizeof(record->generation));
 	iods[0] = dir_value_iod(DIR_LAYOUT_AKEY, strlen(DIR_LAYOUT_AKEY), iovs[0].iov_len);
 	iods[1] = dir_value_iod(iovs[1].iov_buf, iovs[1].iov_len, iovs[1].iov_len);
-	return daos_obj_update(header, th, 0, &dkey, ARRAY_SIZE(iods), iods, sgls, NULL);
+	return daos_obj_update(header, th, 0, &dkey, countof(iods), iods, sgls, NULL);
 }
 
 static int

@@ -24,8 +24,8 @@
 #include "server/control/health/health.h"
 
 enum {
-	POLL_MS = 3600 * 1000, /* at the certificates, while none ends soon */
-	SEEN_S = 3600, /* a caller's certificate is reported for so long after it was shown */
+	POLL_MS = HOUR_S * 1000, /* at the certificates, while none ends soon */
+	SEEN_S = HOUR_S, /* a caller's certificate is reported for so long after it was shown */
 };
 
 /* The last caller of a role whose certificate ends soon. */

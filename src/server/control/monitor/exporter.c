@@ -3,6 +3,7 @@
  * the management service also reports the ranks and pools of the whole system, so the work of the
  * service does not grow with the square of the number of servers.
  */
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,7 +34,6 @@ struct field {
 	size_t offset;
 	size_t nvme_offset; /* 0: not tiered */
 };
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static void
 field_write(FILE *out, const struct field *field, struct prom_labels *labels, const void *msg)
@@ -91,7 +91,7 @@ engine_states_write(const struct scrape *s)
 	    {"daos_engine_restarts_total", "Restarts after the engine ended unexpectedly."},
 	    {"daos_engine_resident_memory_bytes", "Resident memory of the engine."},
 	};
-	uint64_t values[SERVER_ENGINE_MAX][COUNT(metrics)];
+	uint64_t values[SERVER_ENGINE_MAX][countof(metrics)];
 	uint32_t nr = s->conf->engines_count;
 	struct prom_labels labels;
 
@@ -104,7 +104,7 @@ engine_states_write(const struct scrape *s)
 		values[i][3] = s->engines[i].restarts;
 		values[i][4] = resident_bytes(s->engines[i].pid);
 	}
-	for (size_t m = 0; m < COUNT(metrics); m++) {
+	for (size_t m = 0; m < countof(metrics); m++) {
 		prom_metric(s->out, metrics[m][0], metrics[m][1]);
 		for (uint32_t i = 0; i < nr; i++) {
 			label_engine(&labels, s, i);
@@ -129,7 +129,7 @@ engine_fields_write(const struct scrape *s)
 	};
 	struct prom_labels labels;
 
-	for (size_t f = 0; f < COUNT(fields); f++) {
+	for (size_t f = 0; f < countof(fields); f++) {
 		prom_metric(s->out, fields[f].name, fields[f].help);
 		for (uint32_t i = 0; i < s->conf->engines_count; i++) {
 			label_engine(&labels, s, i);
@@ -263,7 +263,7 @@ targets_write(const struct scrape *s)
 	};
 #undef FIELD
 
-	for (size_t f = 0; f < COUNT(fields); f++) {
+	for (size_t f = 0; f < countof(fields); f++) {
 		prom_metric(s->out, fields[f].name, fields[f].help);
 		for (struct cursor at = {0}; next_target(s, &at);)
 			field_write(s->out, &fields[f], &at.labels, at.target);
@@ -317,7 +317,7 @@ shards_write(const struct scrape *s)
 #undef FIELD
 	struct prom_ops ops = {0};
 
-	for (size_t f = 0; f < COUNT(fields); f++) {
+	for (size_t f = 0; f < countof(fields); f++) {
 		prom_metric(s->out, fields[f].name, fields[f].help);
 		for (struct cursor at = {0}; next_shard(s, &at);)
 			if (at.shard->open)
@@ -378,7 +378,7 @@ findings_write(FILE *out, const json_t *findings)
 	json_array_each (finding, findings) {
 		struct prom_labels labels = {0};
 
-		for (size_t k = 0; k < COUNT(keys); k++)
+		for (size_t k = 0; k < countof(keys); k++)
 			prom_label(&labels, keys[k], json_str(finding, keys[k]));
 		prom_sample(out, name, &labels, 1);
 	}
@@ -400,11 +400,11 @@ pools_write(FILE *out, Mgmt__PoolQueryRep *const *pools)
 	     "Estimated time until the rebuild ends; 0 if unknown."},
 	};
 
-	for (size_t m = 0; m < COUNT(metrics); m++) {
+	for (size_t m = 0; m < countof(metrics); m++) {
 		prom_metric(out, metrics[m][0], metrics[m][1]);
 		for (size_t i = 0; pools != NULL && pools[i] != NULL; i++) {
 			const Mgmt__PoolQueryRep *p = pools[i];
-			const uint64_t values[COUNT(metrics)] = {
+			const uint64_t values[countof(metrics)] = {
 			    1,
 			    p->target_nr,
 			    p->disabled_nr,

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/time_units.h"
 #include "server/mgmt/health/health.h"
 
 /* Describe a time span, rounded so that the finding's text does not change with every report. */
@@ -14,7 +15,7 @@ about(struct health *h, int64_t ms)
 	static const struct {
 		const char *name;
 		long long s;
-	} units[] = {{"days", 86400}, {"hours", 3600}, {"minutes", 60}, {"seconds", 1}};
+	} units[] = {{"days", DAY_S}, {"hours", HOUR_S}, {"minutes", 60}, {"seconds", 1}};
 	size_t i = 0;
 
 	while (units[i].s > 1 && llabs(ms) < units[i].s * 1750)

@@ -15,7 +15,7 @@
 #include "server/mgmt/clients/clients.h"
 
 enum {
-	STORE_USE_MS = 24 * 3600 * 1000, /* the stored time of a key's last use may be so old */
+	STORE_USE_MS = DAY_S * 1000, /* the stored time of a key's last use may be so old */
 	PAGE_NR = 8192,
 };
 

@@ -16,7 +16,8 @@ enum {
 };
 
 /* A month has at most this length. */
-static const uint64_t lengths_s[SCHEDULE_UNIT_NR] = {60, 3600, DAY_S, 7ULL * DAY_S, 31ULL * DAY_S};
+static const uint64_t lengths_s[SCHEDULE_UNIT_NR] = {60, HOUR_S, DAY_S, 7ULL * DAY_S,
+						     31ULL * DAY_S};
 
 uint32_t
 schedule_unit(uint64_t schedule)

@@ -11,10 +11,11 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "proto/cont_alias.h"
 #include "server/mgmt/state/prop.h"
 
-enum { POSTPONE_MAX_MS = 7 * 86400 * 1000 };
+enum { POSTPONE_MAX_MS = 7 * DAY_S * 1000 };
 
 int
 state_cont_keep(struct state *st, struct st_cont *cont, const char *user, uint64_t destroyed_ms,
