@@ -4,7 +4,7 @@
 
 default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump
-full_tests takeover_hidden_effects takeover_slow takeover_contested_locks
+full_tests takeover_hidden_effects takeover_slow takeover_overloaded takeover_contested_locks
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
@@ -117,6 +117,27 @@ takeover_slow() { # locks wait for a successor for longer than the service keeps
 	not wait $!
 	[ ! -s "$m.other/locked" ]
 	unmount "$m.other"
+	unmount "$m"
+}
+
+takeover_overloaded() { # programs keep dfuse busy, and each of their requests takes seconds
+	local i programs=()
+	DAOS_JOBID=overloaded mount_at overloaded
+	rm -f stop
+	for i in 1 2 3 4; do
+		python3 -c 'import os, sys
+fd = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY)
+while not os.path.exists("stop"):
+    os.pwrite(fd, bytes(1 << 20), 0)' "$m/$i" &
+		programs+=($!)
+		eventually test -s "$m/$i"
+	done
+	dmg system set-limit --user "$(id -un)" --job overloaded --bytes 1MB
+	sleep 3 # until the limit is in effect, and its burst is used
+	replace
+	touch stop
+	dmg system del-limit --user "$(id -un)" --job overloaded
+	for i in "${programs[@]}"; do wait "$i"; done
 	unmount "$m"
 }
 

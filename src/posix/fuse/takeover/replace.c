@@ -24,7 +24,7 @@ enum {
 	TRIAL_POLL_MS = 10,
 	DRAIN_S = 30,
 	PAUSE_MIN_MS = 50,
-	PAUSE_MAX_MS = 1600,
+	KERNEL_MAX_MS = 1600,
 	SERVE_MS = 10, /* between two pauses */
 	NOTIFIERS_MS = 1000,
 	AT_ONCE = 16,
@@ -128,18 +128,35 @@ trial_run(struct dfuse *d, const char *program)
 		   : "the new dfuse does not start with this mount's options and environment";
 }
 
+/* A request may depend on an unread one, so a pause ends when it makes no progress. But reading
+ * lets every program begin a further request, and so the next pause must be able to outlast the
+ * slowest. It stays short only while a thread of dfuse waits for the kernel. */
+struct patience {
+	uint32_t kernel_ms, servers_ms;
+};
+
 /* The one request that is left is that of the command. */
 static bool
-drains_within(struct dfuse *d, uint32_t ms)
+pause_drains(struct dfuse *d, struct patience *p, uint64_t until_ns)
 {
-	uint64_t until_ns = dfuse_now_ns() + ms * MS_NS;
+	uint64_t progress_ns = 0;
+	uint32_t fewest_nr = UINT32_MAX;
 
-	while (job_wait(&ms, MS_NS) == 0 && !serve_ending(d)) {
-		if (journal_nr() <= d->blocked_nr + 1 && d->notice_nr == 0 &&
-		    d->unstored_lock_nr == 0)
+	while (job_wait(p, MS_NS) == 0 && !serve_ending(d) && dfuse_now_ns() < until_ns) {
+		const uint32_t nr = journal_nr(), notice_nr = d->notice_nr;
+
+		if (nr <= d->blocked_nr + 1 && notice_nr == 0 && d->unstored_lock_nr == 0)
 			return true;
-		if (dfuse_now_ns() > until_ns)
+		if (nr + notice_nr < fewest_nr) {
+			fewest_nr = nr + notice_nr;
+			progress_ns = dfuse_now_ns();
+		} else if (notice_nr > 0 && dfuse_now_ns() > progress_ns + p->kernel_ms * MS_NS) {
+			p->kernel_ms = MIN(2 * p->kernel_ms, KERNEL_MAX_MS);
 			break;
+		} else if (notice_nr == 0 && dfuse_now_ns() > progress_ns + p->servers_ms * MS_NS) {
+			p->servers_ms *= 4;
+			break;
+		}
 	}
 	return false;
 }
@@ -147,16 +164,16 @@ drains_within(struct dfuse *d, uint32_t ms)
 static const char *
 requests_drain(struct dfuse *d)
 {
-	uint64_t until_ns = dfuse_now_ns() + DRAIN_S * SECOND_NS;
+	const uint64_t until_ns = dfuse_now_ns() + DRAIN_S * SECOND_NS;
+	struct patience patience = {PAUSE_MIN_MS, PAUSE_MIN_MS};
 
-	for (uint32_t ms = PAUSE_MIN_MS; dfuse_now_ns() < until_ns && !serve_ending(d);
-	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
+	while (dfuse_now_ns() < until_ns && !serve_ending(d)) {
 		d->leaving = LEAVING_PAUSED;
-		d->is_drained = drains_within(d, ms);
+		d->is_drained = pause_drains(d, &patience, until_ns);
 		if (d->is_drained)
 			return NULL;
 		d->leaving = LEAVING_SOON;
-		job_wait(&ms, SERVE_MS * MS_NS);
+		job_wait(&patience, SERVE_MS * MS_NS);
 	}
 	return "calls are waiting for the servers";
 }
