@@ -1,4 +1,5 @@
 /* What the kernel may cache, from dfuse's options and a container's attributes. */
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ static const struct {
     {"dfuse-data-cache", offsetof(struct dfuse_cache, data)},
 };
 enum {
-	CACHE_ATTR_NR = sizeof(cache_attrs) / sizeof(cache_attrs[0]),
+	CACHE_ATTR_NR = countof(cache_attrs),
 	DATA_SECONDS = 600, /* unless a time is given */
 };
 

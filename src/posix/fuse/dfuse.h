@@ -22,6 +22,7 @@
 #include <daos_uns.h>
 
 #include "base/list.h"
+#include "base/time_units.h"
 #include "client/dfs/delayed/host.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/export/export.h"
@@ -46,7 +47,6 @@ enum {
 	LOST_PATH_NR = 100,
 };
 
-#define SECOND_NS 1000000000ULL
 #define O_EXECUTE 040 /* the kernel's __FMODE_EXEC, which only execve() can set */
 
 /* How long the kernel may believe what it was told, in seconds. */

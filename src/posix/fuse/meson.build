@@ -1,14 +1,14 @@
 fuse3_dep = dependency('fuse3')
 # The simulator compiles these two lists too, with a scripted kernel in the place of kernel/.
 dfuse_cold_files = files(
-  'ending.c', 'kernel_features.c', 'loss.c', 'mount.c', 'place.c', 'pressure.c', 'snapshots/catalog.c', 'snapshots/dirs.c',
+  'ending.c', 'start/kernel_features.c', 'loss.c', 'start/mount.c', 'place.c', 'pressure.c', 'snapshots/catalog.c', 'snapshots/dirs.c',
   'snapshots/listing.c', 'snapshots/permit.c', 'start/inherited.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   'takeover/crash.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c', 'takeover/save.c',
   'takeover/locks.c', 'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'usage.c')
 dfuse_warm_files = files(
   'admit.c', 'atime.c', 'bypass/appends.c', 'bypass/bypass.c', 'bypass/files.c', 'bypass/killed.c', 'bypass/memory.c', 'bypass/names.c',
   'bypass/open.c', 'cache.c', 'callers/caller.c', 'callers/charge.c', 'callers/charge_job.c', 'callers/idmap.c', 'calls.c', 'delay.c',
-  'delegation.c', 'export.c', 'handles.c', 'names/gone.c', 'names/kernel_cache.c', 'names/moved.c', 'names/notify.c', 'names/path_walk.c',
+  'delegation.c', 'export.c', 'start/handles.c', 'names/gone.c', 'names/kernel_cache.c', 'names/moved.c', 'names/notify.c', 'names/path_walk.c',
   'names/second_id.c', 'node.c', 'opened.c', 'ops/kept_locks.c', 'ops/locks.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c',
   'ops/ops_name.c', 'ops/ops_write.c', 'ops/ops_xattr.c', 'ops/protection.c', 'ops/setgid.c', 'ops/sorted_names.c', 'pages/ahead.c',
   'pages/alias.c', 'pages/coherence.c', 'pages/direct.c', 'pages/eof_hole.c', 'pages/exclusive.c', 'pages/failed_write.c', 'pages/flush.c',

@@ -7,6 +7,7 @@
 
 #include <sys/param.h>
 
+#include "base/time_units.h"
 #include "client/dfs/inode/keep.h"
 #include "client/lib/opens.h"
 #include "posix/fuse/atime.h"
@@ -14,7 +15,7 @@
 #include "posix/fuse/serve/serve.h"
 
 enum {
-	LONG_OPEN_S = 3600,
+	LONG_OPEN_S = HOUR_S,
 	RETRY_MS = 10000, /* after a report has failed, no open waits for another */
 };
 

@@ -1,6 +1,7 @@
 /* The requests about delegations (server/object/delegation/README.md). */
 #define LOG_FACILITY "object"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "base/ids/dir_header.h"
@@ -785,7 +786,7 @@ note_target_set(struct dc_note *note, struct dc_deleg_target target)
 	while (i < note->former_nr && memcmp(&note->former[i], &target, sizeof(target)) != 0)
 		i++;
 	if (note->sent && memcmp(&note->target, &target, sizeof(target)) != 0 &&
-	    i < sizeof(note->former) / sizeof(note->former[0])) {
+	    i < countof(note->former)) {
 		note->former_nr += i == note->former_nr;
 		note->former[i] = note->target;
 	}

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "base/time_units.h"
 #include "client/dfs/inode/set_id.h"
 #include "posix/fuse/delay.h"
 #include "posix/fuse/names/kernel_cache.h"
@@ -235,7 +236,7 @@ bypass_release(struct handle *h)
 static void
 writers_await(struct il_file *file)
 {
-	enum { PAUSE_NS = 100000, PATIENCE_NS = 1000000000 };
+	enum { PAUSE_NS = 100000, PATIENCE_NS = SECOND_NS };
 
 	while (file != NULL && file->writer_nr > 0 && job_wait(file, PAUSE_NS) == 0)
 		if (dfuse_now_ns() - request_began_ns() > PATIENCE_NS)

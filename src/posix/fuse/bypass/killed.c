@@ -8,6 +8,7 @@
  * it closes the file, and so does every request of this node that uses or changes the size.
  */
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -136,7 +137,7 @@ segments_locked(const struct node *n)
 static struct il_write *
 record_next_of(const struct segments *s, const struct node *n, struct il_write *w)
 {
-	for (size_t i = 0; i < sizeof(s->v) / sizeof(s->v[0]); i++) {
+	for (size_t i = 0; i < countof(s->v); i++) {
 		struct il_shared *segment = s->v[i];
 
 		if (segment == NULL ||

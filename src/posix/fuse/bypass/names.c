@@ -11,6 +11,7 @@
 #include <sys/param.h>
 
 #include "base/os/compat.h"
+#include "base/time_units.h"
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/lib/directory.h"
 #include "posix/fuse/names/kernel_cache.h"
@@ -20,7 +21,7 @@
 
 enum {
 	BRIEF_MS = NAME_MS + TICKS_MS,
-	YEAR_S = 365 * 86400,
+	YEAR_S = 365 * DAY_S,
 };
 
 static struct il_names *

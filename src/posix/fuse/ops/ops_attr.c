@@ -1,4 +1,5 @@
 /* Attributes: getattr, setattr, statfs. */
+#include <stdcountof.h>
 #include <time.h>
 
 #include "client/dfs/attr/removed.h"
@@ -459,7 +460,7 @@ flags_of(struct node *n, int to_set, struct stat *st)
 	struct timespec now = dfuse_file_time();
 	int flags = 0;
 
-	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++)
+	for (size_t i = 0; i < countof(pairs); i++)
 		flags |= (to_set & pairs[i][0]) != 0 ? pairs[i][1] : 0;
 	if ((to_set & FUSE_SET_ATTR_ATIME_NOW) != 0)
 		st->st_atim = now;

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/os/compat.h"
+#include "base/time_units.h"
 #include "client/lib/interfaces.h"
 #include "posix/fuse/serve/worker.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -272,7 +273,7 @@ worker_main(void *arg)
 		if (!first && !atomic_load(&w->reading)) {
 			while (w->spare_nr > 1)
 				free(w->spares[--w->spare_nr]);
-			job_wait(w, 86400 * SECOND_NS);
+			job_wait(w, DAY_S * SECOND_NS);
 			continue;
 		}
 		w->backlog_ns = dfuse_now_ns();

@@ -4,6 +4,7 @@
  * Each of them is a volume. The kernel lets a directory have only one name, so a/.snapshots/NAME/b
  * and a/b/.snapshots/NAME need different nodes for the same object.
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -230,7 +231,7 @@ xattr_refusal(const char *name)
 	static const char *const of_mount[] = {IL_XATTR_MOUNT, IL_XATTR_POOL, IL_XATTR_CONT,
 					       IL_XATTR_DFS};
 
-	for (size_t i = 0; i < sizeof(of_mount) / sizeof(of_mount[0]); i++)
+	for (size_t i = 0; i < countof(of_mount); i++)
 		if (strncmp(name, of_mount[i], strlen(of_mount[i])) == 0)
 			return 0;
 	return strcmp(name, DUNS_XATTR_NAME) == 0 ? EXDEV : ENODATA;

@@ -4,6 +4,7 @@
  */
 #include <dirent.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,7 +17,7 @@ names(char *const *words, long fd)
 	static const char *const prefixes[] = {"/dev/fd/", "/proc/self/fd/"};
 
 	for (; *words != NULL; words++) {
-		for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+		for (size_t i = 0; i < countof(prefixes); i++) {
 			const char *path = strstr(*words, prefixes[i]);
 
 			if (path != NULL && strtol(path + strlen(prefixes[i]), NULL, 10) == fd)

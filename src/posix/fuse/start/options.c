@@ -1,6 +1,7 @@
 /* The command line. One table serves --NAME=VALUE and -o NAME=VALUE. */
 #include <getopt.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -425,7 +426,7 @@ option_named(const struct option *o, const char *name)
 static bool
 is_implied(const char *name)
 {
-	for (size_t i = 0; i < sizeof(implied_words) / sizeof(*implied_words); i++)
+	for (size_t i = 0; i < countof(implied_words); i++)
 		if (strcmp(name, implied_words[i]) == 0)
 			return true;
 	return name[0] == '\0' || strncasecmp(name, "x-", 2) == 0;

@@ -7,6 +7,7 @@
  */
 #include <signal.h>
 #include <sys/syscall.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "base/os/compat.h"
@@ -39,7 +40,7 @@ crashes_watch(const struct dfuse_conf *conf)
 
 	ignores_others = conf->of_job;
 	sigemptyset(&handled);
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+	for (size_t i = 0; i < countof(numbers); i++)
 		if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL &&
 		    sigaction(numbers[i], &action, NULL) == 0)
 			sigaddset(&handled, numbers[i]);

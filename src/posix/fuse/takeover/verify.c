@@ -1,4 +1,5 @@
 /* Checking the contents of the records, which a predecessor may have overwritten as it crashed. */
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -105,7 +106,7 @@ records_are_sound(void)
 	};
 	const struct state *state = state_get();
 
-	for (uint32_t kind = RECORD_VOLUME; kind < sizeof(kinds) / sizeof(*kinds); kind++)
+	for (uint32_t kind = RECORD_VOLUME; kind < countof(kinds); kind++)
 		for (const struct record *r = NULL; (r = record_next(r, kind)) != NULL;)
 			if (r->bytes < kinds[kind].min_bytes ||
 			    (kinds[kind].is_sound != NULL && !kinds[kind].is_sound(r)))
