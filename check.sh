@@ -117,12 +117,13 @@ part_style() {
 	step "style: the mutants fit the source" "${idly[@]}" tests/mutants/run.py --all --check
 	step "style: the manual and its links" "${idly[@]}" tools/manual/build.py
 }
-part_lint() {
+begin_lint() {
 	on_debian_12 || { count skip "lint (runs on Debian 12 only)"; return; }
 	local depth=()
 	[ $long = 1 ] || depth+=(--no-analyzer)
-	configure gcc && step lint "${idly[@]}" tools/lint.py "${depth[@]}" "${unreleased[@]}"
+	configure gcc && begin_step lint "${idly[@]}" tools/lint.py "${depth[@]}" "${unreleased[@]}"
 }
+part_lint() { begin_lint && finish lint; }
 gcc_units() { run_tests gcc "unit tests" "${units[@]}" "${in_tier[@]}"; }
 gcc_searches() { niceness=19 run_tests gcc "simulator and crash tests" "${searches[@]}" "${in_tier[@]}"; }
 gcc_rest() {
@@ -213,11 +214,12 @@ run_fixed_seeds() { # the tests on real processes often wait, so other parts run
 	build_tests gcc "${units[@]}" "${in_tier[@]}"
 	gcc_searches
 	gcc_rest
-	part_lint
+	begin_lint # it takes the processors while the remaining tests wait
 	part_released
 	[ $full = 0 ] || build_tests asan --no-suite={sim,bulk}
 	finish system
 	gcc_units
+	finish lint
 	[ $full = 0 ] || part_deploy
 	[ $full = 0 ] || part_asan
 	[ $full = 0 ] || part_tsan

@@ -5,7 +5,7 @@
 default_tests modules job_nodes launch_on_nodes clean_up_forms
 full_tests launch_options launch_two_users job_hooks
 default_tests script_of_the_manual example_job example_programs
-default_tests job_array
+full_tests job_array
 full_tests job_hooks_busy
 mountless_tests job_nodes
 

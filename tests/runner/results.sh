@@ -119,8 +119,12 @@ results() { # results PART RUNNER...
 	finish "$1"
 }
 step() { # step PART COMMAND...: one check that passes or fails as a whole
+	begin_step "$@"
+	finish "$1"
+}
+begin_step() {
 	# shellcheck disable=SC2016
-	results "$1" bash -c 'trap "exit 1" TERM
+	begin "$1" bash -c 'trap "exit 1" TERM
 		"$@" >"$0" 2>&1
 		case $? in
 		0) echo "ok all ($SECONDS s)" ;;

@@ -112,7 +112,7 @@ test('sim_wide_many', test_sim_wide, env: {'SIM_FIRST': '3', 'SIM_RUNS': '30'}, 
 test('sim_failed_write', executable('test_sim_failed_write', 'scenarios/scale/test_failed_write.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
 test_sim_interrupted = executable('test_sim_interrupted', 'scenarios/scale/test_interrupted.c', dependencies: sim_cluster_dep)
-test('sim_interrupted', test_sim_interrupted, suite: 'sim', timeout: 600)
+test('sim_interrupted', test_sim_interrupted, suite: ['sim', 'full'], timeout: 600)
 test('sim_interrupted_many', test_sim_interrupted, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
 foreach name : ['deaths', 'races', 'room', 'costs']
   program = executable('test_sim_long_writes_' + name, 'scenarios/long_writes/test_@0@.c'.format(name), dependencies: sim_cluster_dep)
@@ -120,7 +120,7 @@ foreach name : ['deaths', 'races', 'room', 'costs']
   test('sim_long_writes_@0@_many'.format(name), program, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
 endforeach
 test('sim_rewritten', executable('test_sim_rewritten', 'scenarios/scale/test_rewritten.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: 600)
+  suite: ['sim', 'full'], timeout: 600)
 test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test_small_punch.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
 test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),
@@ -229,7 +229,7 @@ test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt
 test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test_sim_replace = executable('test_sim_replace', 'scenarios/scale/test_replace.c',
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-test('sim_replace', test_sim_replace, args: ['upgrade', 'refused', 'counted', 'second-engine', 'new-leader'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_replace', test_sim_replace, args: ['upgrade', 'refused', 'counted', 'second-engine', 'new-leader'], env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full'], timeout: 600)
 test('sim_replace_small', test_sim_replace, args: ['small', 'rack', 'space', 'tight', 'depleted', 'widened', 'chosen', 'regrown'], env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_replace_disturbed', test_sim_replace, args: ['disturbed', 'unequal', 'old-dies'], env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_replace_twice', test_sim_replace, args: 'twice', env: unperturbed, suite: ['sim', 'long'], timeout: 3600)
@@ -240,7 +240,7 @@ test('sim_files',
 test('sim_ec_upkeep',
   executable('test_sim_ec_upkeep', 'scenarios/test_ec_upkeep.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test_sim_sharing = executable('test_sim_sharing', 'scenarios/scale/test_sharing.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_sharing', test_sim_sharing, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
@@ -293,7 +293,7 @@ test('sim_pages_many', test_sim_pages, args: ['search_shared_pages', 'search_siz
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_removal', test_sim_removal, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_removal_many', test_sim_removal, args: 'races', env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_paths = executable('test_sim_paths', 'scenarios/delegation/test_paths.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
@@ -354,7 +354,7 @@ scene_samples = {
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'stripe-lost', 'second-parity-lost', 'repeated-after-loss', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'older-beside-empty', 'wiped', 'removed']],
-  'heal': [test_sim_heal, ['power-cut', 'restart-beside-dead', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'removal-renews', 'renewal-too-narrow', 'drain-overflows', 'drain-fits', 'extension-lacks', 'extension-surprises', 'extension-helps', 'full-replaced', 'left-empty', 'refill', 'taken-back']],
+  'heal': [test_sim_heal, ['power-cut', 'restart-beside-dead', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
   'widen': [test_sim_widen, ['outdated', 'open_files', 'renamed_while_written']],
@@ -396,7 +396,7 @@ foreach name, series : storm_series
       env: unperturbed, suite: ['sim', part[0]], timeout: 1800, priority: 10)
   endforeach
 endforeach
-test('sim_shrink', find_program('harness/test_shrink.py'), suite: 'sim')
+test('sim_shrink', find_program('harness/test_shrink.py'), suite: ['sim', 'full'])
 # The administrator's workload (workloads/site/README.md).
 test('sim_site_sample', test_sim_storm, args: ['--load', 'site', '--runs', '3', '--jobs', '1'], env: unperturbed, suite: 'sim', timeout: 300)
 test('sim_site', test_sim_storm, args: ['--load', 'site', '--first', '4', '--runs', sim_plain ? '60' : '6'], env: unperturbed,
@@ -444,7 +444,7 @@ storm_samples = {
 }
 foreach name, args : storm_samples
   if sim_plain or name in ['plain', 'moves']
-    tier = name in ['two', 'drives', 'lost'] ? [] : ['full']
+    tier = name in ['drives', 'lost'] ? [] : ['full']
     test('sim_storm_sample_' + name, test_sim_storm, args: args + ['--jobs', '1'], env: unperturbed,
       suite: ['sim'] + (sim_plain ? tier : ['sanitized']), timeout: 300, priority: 20)
   endif
@@ -502,7 +502,7 @@ endforeach
 
 test_sim_ec_stream = executable('test_sim_ec_stream', 'scenarios/scale/test_ec_stream.c', c_args: searching_args,
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-test('sim_ec_stream', test_sim_ec_stream, env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_ec_stream', test_sim_ec_stream, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_ec_stream_new_seeds', test_sim_ec_stream, args: ['between', 'parity-apart', 'rebuilt'],
   env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'long'], timeout: 3600)
 

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests far_backup
+full_tests far_backup
 full_tests far_sessions far_silence far_holes
 full_tests far_stale_child far_owners far_owners_added far_owners_with_acls far_owners_covered stored_owners
 full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api

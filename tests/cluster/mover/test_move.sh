@@ -2,7 +2,7 @@
 # `daos pool move`. A second system of this product stands in for the old one.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests move_whole_pool
+full_tests move_whole_pool
 full_tests move_into_tight_pool move_names_other_objects move_unlisted_akeys move_unreadable_source move_refused_link_target move_keeps_etags
 full_tests move_from_later_daos move_charges_users
 full_tests move_refusals move_interrupted move_in_parts move_by_user move_between_pools clone_into_small_pool

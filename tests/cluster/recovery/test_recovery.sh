@@ -2,7 +2,7 @@
 # The management service loses its replicas, and is recovered as docs/operation/recovery.md says.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-default_tests restored_locally
+full_tests restored_locally
 full_tests copies_stalled recovered_from_replica restored_from_backup old_replicas_return overlooked_ranks
 
 new_files() { # new_files NAME: $work/NAME has files of many sizes
