@@ -9,7 +9,7 @@ nothing: a bug may have made it hang, or the machine is slow. The others go on; 
 (A hang that the test itself finds is a failure like any other.) Prints "ok NAME (N s)" for each bug that was caught,
 "skip NAME" for a known survivor (survivors.txt) and "fail NAME" for any other, and at the end "planted: CAUGHT/TOTAL" with the
 processor time of all tests and of all building. Exit status 1 if one failed, or a row does not fit the source.
---check: only whether all rows fit. --sim: the rows of sim_mutants.py, above the store; each is tried by the simulator's tests
+--check: only whether all rows fit. --sim: the rows of sim_mutants.py and mount_mutants.py, above the store; each is tried by the simulator's tests
 that it names, and by no others. --all: both. --harmless: the same with nothing changed and the first test of each row;
 then no test may fail.
 """
@@ -30,6 +30,7 @@ import time
 here = os.path.dirname(os.path.abspath(__file__))
 top = os.path.dirname(os.path.dirname(here))
 sys.path.insert(0, here)
+import mount_mutants  # noqa: E402
 import sim_mutants  # noqa: E402
 from mutants import MUTANTS  # noqa: E402
 from planter import Build, Planted  # noqa: E402
@@ -269,9 +270,10 @@ def main():
     suites = [Suite("planted", MUTANTS, TESTS, False)] if a.all or not a.sim else []
     if a.all or a.sim:
         suites.append(Suite("planted above the store", sim_mutants.MUTANTS, sim_mutants.TESTS, True))
+        suites.append(Suite("planted in the mount", mount_mutants.MUTANTS, mount_mutants.TESTS, True))
     rows = 0
     bad = 0
-    for name in known_survivors() - {r[0] for r in MUTANTS + sim_mutants.MUTANTS}:
+    for name in known_survivors() - {r[0] for r in MUTANTS + sim_mutants.MUTANTS + mount_mutants.MUTANTS}:
         print(f"planted: survivors.txt names no row: {name}")
         return 1
     for s in suites:

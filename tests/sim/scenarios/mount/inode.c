@@ -319,7 +319,8 @@ inode_store_nothing(uint64_t off)
 {
 	if (off + 1 > inode.size)
 		size_extend(off + 1);
-	unlock(&page_lock(off / PAGE_BYTES, true)->is_locked);
+	if (off / PAGE_BYTES < FILE_PAGE_NR)
+		unlock(&page_lock(off / PAGE_BYTES, true)->is_locked);
 }
 
 /* --- loads --- */
@@ -859,6 +860,7 @@ size_change(const struct file *f, uint64_t size)
 	ssize_t rc;
 
 	inode.holds_writes_back = inode.is_size_unstable = true;
+	preempt(AT_SIZE_LOCKED);
 	for (uint32_t idx = 0; idx < FILE_PAGE_NR; idx++)
 		task_await_false(&inode.is_writing[idx]);
 	rc =

@@ -42,6 +42,8 @@ enum point : uint8_t {
 	AT_NOTIFICATION, /* before the kernel sees one */
 	AT_PAGE_DROP,    /* between two pages of an invalidation */
 	AT_NEXT_PART,    /* between two requests of a direct write */
+	AT_SIZE_LOCKED,  /* a truncation keeps others from changing the size, and has yet to be sent
+			  */
 	AT_STAT_END,     /* a thread of dfuse has read the size that the kernel has cached */
 };
 
@@ -97,5 +99,9 @@ uint32_t kernel_load_nr(void);
 uint32_t kernel_notification_nr(void);
 uint64_t kernel_now_ns(void);
 uint64_t kernel_size(void);
+
+/* Make dfuse forget its copies of the pages' originals, or record more hashes than it keeps. */
+void originals_lose_copies(void);
+void originals_crowd(void);
 
 #endif

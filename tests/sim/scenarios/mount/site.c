@@ -5,16 +5,30 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "../delegation/host.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/quota/quota.h"
+#include "proto/quota_defs.h"
 
 enum { SETTLED_S = 20, SCENE_S = 600, POLL_NS = 100000 };
 
 struct other_call {
-	enum { WRITES, APPENDS, READS, TRUNCATES, MEASURES, INSPECTS, TAKES, MAPS } kind;
+	enum {
+		WRITES,
+		APPENDS,
+		READS,
+		TRUNCATES,
+		MEASURES,
+		INSPECTS,
+		TAKES,
+		MAPS,
+		TELLS,
+		LIMITS
+	} kind;
 	daos_off_t off;
 	d_iov_t iov;
 	daos_size_t result;
@@ -28,11 +42,13 @@ static struct site {
 	dfs_obj_t *file, *peer_file;
 	struct dfs_watch peer_watch;
 	bool peer_stalls;
+	uint64_t peer_heard_end;
 	struct other_call *mail;
 	void (*order)(struct sc *sc); /* of site_call() */
 	struct call playing;
 	struct kernel_conf conf;
 	const struct scene *scene;
+	bool has_failed;
 	int argc;
 	char **argv;
 	const struct scene *const *lists;
@@ -53,6 +69,18 @@ static const char *
 file_name(void)
 {
 	return site.scene->file_bytes == SMALL_BYTES ? "s" : "f";
+}
+
+static void
+quota_set(void)
+{
+	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	Quota__Limit limit = QUOTA__LIMIT__INIT;
+
+	limit.kind = QUOTA_CONTAINER;
+	limit.bytes = 1;
+	req.limit = &limit;
+	SC_RC(dc_cont_quota_set(site.other.process.coh, &req, &(uint32_t){0}));
 }
 
 static int
@@ -93,6 +121,13 @@ call_run(void *arg)
 		site.peer_watch.needs_pages = true;
 		CHECK(dfs_watch_obtain(file, &site.peer_watch, false) &&
 		      dfs_watch_begin(file, &site.peer_watch, true));
+		break;
+	case TELLS:
+		OK(dfs_obj_tell(file, PAGES_WRITTEN,
+				(struct deleg_range){c->off, c->off + c->iov.iov_len}));
+		break;
+	case LIMITS:
+		quota_set();
 		break;
 	case TAKES:
 		OK(dfs_obj_take(file, (struct deleg_range){c->off, c->off + PAGE_BYTES}, false,
@@ -156,12 +191,32 @@ other_take(uint32_t idx)
 	return other_call(&(struct other_call){TAKES, (daos_off_t)idx * PAGE_BYTES});
 }
 
+void
+other_exhaust_quota(void)
+{
+	other_call(&(struct other_call){LIMITS});
+	task_sleep(3 * SC_SEC);
+}
+
 /* --- the peer --- */
 
 void
 peer_write_untold(off_t off, const void *data, size_t len)
 {
 	other_call(&(struct other_call){WRITES, off, {(void *)data, len, len}, .is_peers = true});
+}
+
+void
+peer_write(off_t off, const void *data, size_t len)
+{
+	peer_write_untold(off, data, len);
+	other_call(&(struct other_call){TELLS, off, {.iov_len = len}, .is_peers = true});
+}
+
+uint64_t
+peer_heard_end(void)
+{
+	return site.peer_heard_end;
 }
 
 void
@@ -179,6 +234,7 @@ peer_stall(bool stalls)
 static bool
 peer_hear(struct host *h, daos_obj_id_t file, struct deleg_range range, uint64_t number)
 {
+	site.peer_heard_end = MAX(site.peer_heard_end, range.end);
 	while (site.peer_stalls)
 		dc_sleep(SC_MS);
 	return false;
@@ -257,7 +313,7 @@ scene_play(void)
 	}
 }
 
-/* The child has said what is wrong. */
+/* The run goes on after a failure, which shows on which kernels that happens. */
 static void
 in_child(void (*fn)(void))
 {
@@ -267,17 +323,17 @@ in_child(void (*fn)(void))
 	fflush(NULL);
 	pid = fork();
 	if (pid == 0) {
+		site.has_failed = false;
 		fn();
 		fflush(NULL);
-		_exit(0);
+		_exit(site.has_failed);
 	}
 	CHECK(pid > 0 && waitpid(pid, &status, 0) == pid);
 	if (WIFSIGNALED(status))
 		fprintf(stderr, "sim: %s, seed %#" PRIx64 ": %s\n",
 			site.scene != NULL ? site.scene->name : "start", site.conf.seed,
 			strsignal(WTERMSIG(status)));
-	if (status != 0)
-		_exit(1);
+	site.has_failed |= status != 0;
 }
 
 static bool
@@ -337,7 +393,8 @@ site_play(void)
 	sim_run_for(site.sc.sim, SETTLED_S * SC_SEC);
 	for (const struct scene *const *list = site.lists; *list != NULL; list++)
 		for (site.scene = *list; site.scene->name != NULL; site.scene++)
-			if (is_chosen(site.scene))
+			if (is_chosen(site.scene) &&
+			    (site.scene->fits == NULL || site.scene->fits(&site.conf)))
 				in_child(scene_play);
 }
 
@@ -365,5 +422,7 @@ scenes_run(int argc, char **argv, const struct scene *const *lists)
 		exit(2);
 	}
 	sc_run_seeds(argv[0], (uint64_t)RELEASE_NR * SIGHT_NR, seed_play);
+	if (site.has_failed)
+		exit(1);
 	printf("sim: %d scenes\n", chosen_nr);
 }

@@ -21,15 +21,17 @@ struct scene {
 	void (*run)(const struct kernel_conf *conf); /* in a task */
 	size_t file_bytes; /* of FILL: ARRAY_BYTES in the file "f", or SMALL_BYTES in "s" */
 	uint32_t delay_percent;
+	bool (*fits)(const struct kernel_conf *conf); /* NULL: any kernel does */
 };
 
-#define SCENE(name)                                                                                \
+/* Further arguments set the other fields. */
+#define SCENE(fn, ...)                                                                             \
 	{                                                                                          \
-#name, name, ARRAY_BYTES                                                           \
+		.name = #fn, .run = fn, .file_bytes = ARRAY_BYTES, __VA_ARGS__                     \
 	}
-#define SMALL_SCENE(name)                                                                          \
+#define SMALL_SCENE(fn)                                                                            \
 	{                                                                                          \
-#name, name, SMALL_BYTES                                                           \
+		.name = #fn, .run = fn, .file_bytes = SMALL_BYTES                                  \
 	}
 
 /* Run the scenes that the arguments name, or all. Twelve seeds in a row cover each release with
@@ -45,12 +47,17 @@ off_t other_size(void);
 bool other_finds_small_file(void);
 /* As a mount does before it loads the page. Returns whether that is exclusive. */
 bool other_take(uint32_t idx);
+/* Give the container a quota that it exceeds. */
+void other_exhaust_quota(void);
 
-/* Write as a mount does that dies before it can tell other nodes. */
+/* The second is the write of a mount that dies before it can tell other nodes. */
+void peer_write(off_t off, const void *data, size_t len);
 void peer_write_untold(off_t off, const void *data, size_t len);
 /* Get the page delegation. While the peer stalls, it follows no change, which holds up writers. */
 void peer_map(void);
 void peer_stall(bool stalls);
+/* The highest end of a change that it has been told of. */
+uint64_t peer_heard_end(void);
 
 /* In a task: run a function of the simulator's harness, and wait for it. */
 struct sc;

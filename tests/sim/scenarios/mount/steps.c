@@ -8,6 +8,24 @@
 
 char filled[3 * MIB];
 
+bool
+reaches_its_mount(const struct kernel_conf *conf)
+{
+	return conf->sight != PASSED;
+}
+
+bool
+traces_callers(const struct kernel_conf *conf)
+{
+	return conf->sight == TRACED;
+}
+
+bool
+caches_writes(const struct kernel_conf *conf)
+{
+	return conf->sight != PASSED || conf->release != LINUX_NEWEST;
+}
+
 struct file *
 mapped(int flags)
 {
@@ -15,6 +33,12 @@ mapped(int flags)
 
 	sys_mmap(f);
 	return f;
+}
+
+void
+other_begin_writing(void)
+{
+	other_write(0, filled, 1);
 }
 
 int
@@ -69,6 +93,15 @@ task_start_held(void (*fn)(void *arg), void *arg, enum point point)
 	return t;
 }
 
+void
+task_advance(struct task *t, enum point point)
+{
+	task_release(t);
+	task_hold(t, point);
+	while (!task_is_held(t) && !task_has_ended(t))
+		task_sleep(MS);
+}
+
 struct task *
 own_task_await(void)
 {
@@ -79,10 +112,31 @@ own_task_await(void)
 	return own_task_trapped();
 }
 
+struct task *
+trap_spring(enum point point, void (*fn)(void *arg), void *arg, struct task **ret_caller)
+{
+	own_task_trap(point);
+	*ret_caller = task_start(fn, arg);
+	return own_task_await();
+}
+
+void
+task_finish(struct task *held, const struct task *awaited)
+{
+	task_release(held);
+	task_join(awaited);
+}
+
 void
 fstat_run(void *f)
 {
 	sys_fstat_size(f);
+}
+
+void
+lookup_run(void *arg)
+{
+	CHECK(sys_lookup("f") == 0);
 }
 
 void

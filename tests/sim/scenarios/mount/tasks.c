@@ -1,9 +1,11 @@
 /* The tasks and the device of the scripted kernel, and what dfuse sees of them (kernel/kernel.h).
  */
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 
 #include "base/hash.h"
 #include "internal.h"
@@ -14,6 +16,21 @@
 enum { FIRST_TID = 1000, OWN_FD = 100, SHORT_DELAY_NS = 2000000, LONG_DELAY_NS = 30000000 };
 
 struct kernel kernel;
+
+[[gnu::format(printf, 1, 2)]] static void
+trace(const char *format, ...)
+{
+	va_list args;
+
+	if (getenv("SIM_REQUESTS") == NULL)
+		return;
+	printf("%.1f ms, size %lu, thread %d: ", (double)dfuse_now_ns() / MS_NS, kernel_size(),
+	       task_self() != NULL ? task_self()->tid : 0);
+	va_start(args, format);
+	vprintf(format, args);
+	va_end(args);
+	putchar('\n');
+}
 
 /* --- tasks --- */
 
@@ -160,7 +177,9 @@ task_is_held(const struct task *t)
 void
 task_release(struct task *t)
 {
+	trace("release of %d", t->tid);
 	t->hold = AT_NO_POINT;
+	t->is_held = false;
 	tasks_wake();
 }
 
@@ -176,7 +195,8 @@ preempt(enum point point)
 		kernel.trapped = t;
 		t->hold = point;
 	}
-	while ((t->is_held = t->hold == point))
+	t->is_held = t->hold == point;
+	while (t->is_held)
 		job_wait(&kernel, SECOND_NS);
 	if (draw(100) < kernel.conf.delay_percent)
 		dc_sleep(1 + draw(draw(20) == 0 ? LONG_DELAY_NS : SHORT_DELAY_NS));
@@ -224,6 +244,7 @@ request_send(uint32_t opcode, uint64_t node_id, const void *in, size_t in_bytes,
 					  .nodeid = node_id,
 					  .pid = is_named ? t->tid : 0};
 	memcpy(mempcpy(header + 1, in ?: "", in_bytes), data ?: "", data_bytes);
+	trace("request %lu has opcode %u", r->unique, opcode);
 	request_start(kernel.d->server->workers, header, NULL);
 	free(header);
 	return r;
@@ -256,6 +277,7 @@ answer_take(const struct fuse_out_header *out, char *body, size_t bytes)
 	while ((r = *link) != NULL && r->unique != out->unique)
 		link = &r->next;
 	CHECK(r != NULL);
+	trace("request %lu gets %d and %zu bytes", r->unique, out->error, bytes);
 	*link = r->next;
 	r->is_answered = true;
 	r->error = out->error;
@@ -277,6 +299,10 @@ notification_take(int code, const void *body)
 
 	preempt(AT_NOTIFICATION);
 	kernel.notification_nr++;
+	if (code == FUSE_NOTIFY_INVAL_INODE)
+		trace("drop of %ld bytes at %ld", inval->len, inval->off);
+	else
+		trace("notification %d", code);
 	if (code == FUSE_NOTIFY_INVAL_INODE && inval->ino == kernel.node_id)
 		inode_invalidate(inval->off, inval->len);
 	else if (code == FUSE_NOTIFY_STORE && store->nodeid == kernel.node_id)
@@ -618,6 +644,17 @@ session_begin(void *name)
 	CHECK(inode_lookup(name) == 0);
 }
 
+/* Under such a limit the state is small, and needs no file. */
+static void
+small_state_create(void)
+{
+	struct rlimit limit;
+
+	CHECK(getrlimit(RLIMIT_FSIZE, &limit) == 0);
+	CHECK(setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, limit.rlim_max}) == 0);
+	CHECK(state_create() == 0 && setrlimit(RLIMIT_FSIZE, &limit) == 0);
+}
+
 void
 kernel_mount(const struct kernel_conf *conf, const char *name)
 {
@@ -629,8 +666,8 @@ kernel_mount(const struct kernel_conf *conf, const char *name)
 	const struct task *t;
 
 	kernel.conf = *conf;
-	CHECK(d != NULL && state_create() == 0 && mappings_init(d) == 0 &&
-	      kernel_cache_init(d) == 0);
+	small_state_create();
+	CHECK(d != NULL && mappings_init(d) == 0 && kernel_cache_init(d) == 0);
 	d->sees_callers = conf->sight != PASSED;
 	d->device = conf->sight != PASSED ? MOUNT_DEVICE : 0;
 	session_create(d);

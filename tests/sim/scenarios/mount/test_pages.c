@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "lists.h"
 #include "steps.h"
 
 /* --- mappings --- */
@@ -577,6 +578,9 @@ main(int argc, char **argv)
 	    {}};
 
 	memset(filled, FILL, sizeof(filled));
-	scenes_run(argc, argv, (const struct scene *const[]){scenes, NULL});
+	scenes_run(argc, argv,
+		   (const struct scene *const[]){scenes, mapping_scenes, shrinking_scenes,
+						 passed_scenes, writeback_scenes, call_scenes,
+						 NULL});
 	return 0;
 }

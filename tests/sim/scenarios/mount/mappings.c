@@ -1,0 +1,247 @@
+/* How mappings follow other nodes. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "lists.h"
+#include "steps.h"
+
+/* --- watches --- */
+
+static void
+first_load_gets_size(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	other_write(ARRAY_BYTES, filled, 3 * PAGE);
+	CHECK(mapped_load(f, 0) == FILL && mapped_load(f, ARRAY_BYTES + 2 * PAGE) == FILL);
+}
+
+static void
+open_watches_old_pages(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	CHECK(mapped_load(f, 0) == FILL && sys_close(f) == 0);
+	task_sleep(100 * MS);
+	f = mapped(O_RDONLY);
+	CHECK(page_is_cached(0));
+	other_write(0, "b", 1);
+	CHECK(mapped_load(f, 0) == 'b');
+}
+
+static void
+contended_small_file_moves(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	for (char byte = 'b'; byte != 'e'; byte++) {
+		CHECK(mapped_load(f, 7) > 0);
+		other_write(7, &byte, 1);
+		CHECK(mapped_load(f, 7) == byte);
+	}
+	CHECK(!other_finds_small_file());
+}
+
+static void
+rename_drops_small_file(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	other_write(7, "b", 1);
+	CHECK(mapped_load(f, 7) == 'b' && sys_rename("s", "t") == 0 && !page_is_cached(0));
+}
+
+static void
+other_ranges_are_not_told(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+	uint32_t nr = 0;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	for (int i = 0; i < 4; i++) {
+		nr = kernel_notification_nr();
+		other_write(30 * PAGE, "b", 1);
+		task_sleep(20 * MS);
+	}
+	CHECK(kernel_notification_nr() == nr);
+}
+
+/* No read delegation is to be had, so only their version can keep them. */
+static void
+version_keeps_pages(const struct kernel_conf *conf)
+{
+	struct file *f;
+
+	other_write(0, "b", 1);
+	f = mapped(O_RDONLY);
+	other_write(0, "c", 1);
+	CHECK(mapped_load(f, 0) == 'c' && sys_flock(f, LOCK_EX) == 0 && page_is_cached(0));
+}
+
+static void
+version_follows_own_write(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY), *writer = sys_open(O_WRONLY);
+
+	CHECK(sys_pwrite(writer, "w", 1, 0) == 1 && sys_close(writer) == 0);
+	CHECK(mapped_load(f, 0) == 'w' && sys_flock(f, LOCK_EX) == 0 && page_is_cached(0));
+}
+
+/* --- locks of another file --- */
+
+static void
+lock_finds_untold_write(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_load(f, 0) == FILL);
+	peer_write_untold(0, "p", 1);
+	CHECK(page_is_cached(0) && sys_flock_elsewhere(LOCK_EX) == 0 && mapped_load(f, 0) == 'p');
+}
+
+static void
+lock_gives_size_without_pages(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	other_write(ARRAY_BYTES, filled, 3 * PAGE);
+	CHECK(sys_flock_elsewhere(LOCK_EX) == 0 && mapped_load(f, ARRAY_BYTES + 2 * PAGE) == FILL);
+}
+
+static void
+unlock_stores_other_files(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(sys_flock_elsewhere(LOCK_EX) == 0 && mapped_store(f, 3 * PAGE, 's') == 0);
+	CHECK(sys_flock_elsewhere(LOCK_UN) == 0 && other_byte(3 * PAGE) == 's');
+	CHECK(page_is_cached(3) || conf->sight == PASSED);
+}
+
+/* --- two nodes that could wait for each other --- */
+
+/* Start a call that then waits for the peer. */
+static struct task *
+stalled_start(void (*fn)(void *arg), void *arg)
+{
+	struct task *t;
+
+	peer_stall(true);
+	t = task_start(fn, arg);
+	CHECK(!task_ends_within(t, 50 * MS));
+	return t;
+}
+
+static void
+stalled_finish(const struct task *t)
+{
+	peer_stall(false);
+	task_join(t);
+}
+
+static void
+telling_write_holds_up_no_load(const struct kernel_conf *conf)
+{
+	struct io write = {mapped(O_RDWR), PAGE, filled, PAGE}, load = {write.file, PAGE};
+	struct task *writer;
+
+	peer_map();
+	writer = stalled_start(pwrite_run, &write);
+	CHECK(task_ends_within(task_start(mapped_load_run, &load), 200 * MS));
+	stalled_finish(writer);
+	CHECK(write.result == PAGE && load.result == FILL);
+}
+
+/* The write keeps the lock of a page that it fills only in part. */
+static void
+locked_page_counts_as_dropped(const struct kernel_conf *conf)
+{
+	struct io write = {mapped(O_RDWR), 10, "w", 1};
+	struct task *writer;
+	uint64_t began_ns;
+
+	CHECK(mapped_load(write.file, 0) == FILL);
+	other_begin_writing();
+	peer_map();
+	writer = stalled_start(pwrite_run, &write);
+	began_ns = kernel_now_ns();
+	peer_write(11, "p", 1);
+	CHECK(kernel_now_ns() < began_ns + 200 * MS);
+	stalled_finish(writer);
+	CHECK(mapped_load(write.file, 10) == 'w' && mapped_load(write.file, 11) == 'p');
+}
+
+static void
+unlock_run(void *f)
+{
+	CHECK(sys_flock(f, LOCK_UN) == 0);
+}
+
+static void
+writeback_tells_after_answer(const struct kernel_conf *conf)
+{
+	void (*const calls[])(void *f) = {msync_run, unlock_run, close_run};
+	struct file *f = mapped(O_RDWR);
+
+	peer_map();
+	CHECK(sys_flock(f, LOCK_EX) == 0);
+	for (uint32_t i = 0; i < sizeof(calls) / sizeof(*calls); i++) {
+		struct task *t;
+
+		CHECK(mapped_store(f, 8 * PAGE * i, 's') == 0);
+		t = stalled_start(calls[i], f);
+		CHECK(!page_is_being_written(8 * i) && other_byte(8 * PAGE * i) == 's');
+		stalled_finish(t);
+	}
+}
+
+/* --- exclusive pages --- */
+
+/* The time doubles with each load that no store follows. */
+static void
+taken_page_gets_used_first(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	uint64_t took_ns = 0;
+
+	CHECK(mapped_store(f, 0, 's') == 0 && sys_msync(f) == 0 && other_take(0));
+	for (int i = 0; i < 8; i++) {
+		CHECK(mapped_load(f, 0) == 's');
+		took_ns = kernel_now_ns();
+		CHECK(other_take(0) && !page_is_cached(0));
+		took_ns = kernel_now_ns() - took_ns;
+	}
+	CHECK(took_ns > 6 * MS && took_ns < 30 * MS);
+}
+
+static void
+stored_small_file_moves(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 0, 's') == 0 && other_finds_small_file());
+	CHECK(sys_msync(f) == 0 && !other_finds_small_file());
+	CHECK(mapped_store(f, 0, 't') == 0 && other_take(0) && other_byte(0) == 't');
+}
+
+const struct scene mapping_scenes[] = {
+    SCENE(first_load_gets_size),
+    SCENE(open_watches_old_pages),
+    SMALL_SCENE(contended_small_file_moves),
+    SMALL_SCENE(rename_drops_small_file),
+    SCENE(other_ranges_are_not_told),
+    SCENE(version_keeps_pages),
+    SMALL_SCENE(version_follows_own_write),
+    SCENE(lock_finds_untold_write),
+    SCENE(lock_gives_size_without_pages),
+    SCENE(unlock_stores_other_files),
+    SCENE(telling_write_holds_up_no_load),
+    SCENE(locked_page_counts_as_dropped),
+    SCENE(writeback_tells_after_answer),
+    SCENE(taken_page_gets_used_first),
+    SMALL_SCENE(stored_small_file_moves),
+    {},
+};
