@@ -1,6 +1,8 @@
 """Restores, saves and models, in the container tank/files. $MOUNT is an uncached mount of it. The tensors are on a GPU if there is one."""
+import contextlib
 import ctypes
 import errno
+import faulthandler
 import io
 import itertools
 import json
@@ -8,9 +10,11 @@ import os
 import pathlib
 import random
 import re
+import signal
 import subprocess
 import sys
 import tempfile
+import time
 import types
 import unittest
 import unittest.mock
@@ -20,7 +24,7 @@ import torch
 import torch.distributed.checkpoint as dcp
 from torch.distributed.tensor import DTensor, Replicate, Shard, init_device_mesh
 
-from pydaos.torch import Checkpoint, _store, load_safetensors
+from pydaos.torch import Checkpoint, _fill, _store, load_safetensors
 from pydaos.torch.distributed import DaosReader, DaosWriter
 
 try:
@@ -32,6 +36,7 @@ warnings.simplefilter("ignore", UserWarning)
 MIB = 1 << 20
 MOUNT = pathlib.Path(os.environ["MOUNT"])
 DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
+SYSTEM_CALLS = "_mount.py", "_paths.py", "_streams.py"  # these modules have no threads, and most of the lines
 
 
 def storable(dtype):
@@ -108,6 +113,14 @@ def sharded(rank, rank_nr, rendezvous, directory, saves):
         assert all(bits(state[f"w{nr}"].to_local()) == bits(part) for nr, part in wholes.items())
     torch.distributed.barrier()
     torch.distributed.destroy_process_group()
+
+
+class Outdated:
+    def __init__(self, kind):
+        self.kind = kind
+
+    def __setstate__(self, state):
+        raise state["kind"]("this version is too old")
 
 
 class Case(unittest.TestCase):
@@ -216,8 +229,8 @@ class Restores(Case):
             state["w"].untyped_storage().resize_(0)
             finish(file)
 
-        for change, nr in itertools.product((for_good, and_back, freed), (MIB // 8, 17 * MIB)):
-            state = {"w": torch.ones(nr)}
+        for change, (nr, skipped) in itertools.product((for_good, and_back, freed), ((MIB // 8, 0), (MIB, 5), (17 * MIB, 0))):
+            state = {"w": torch.ones(skipped + nr)[skipped:]}
             self.save(state)
             with unittest.mock.patch.object(_store._RankFile, "finish", change):
                 self.assertRaisesRegex(dcp.CheckpointException, "w has changed", self.save, state)
@@ -293,6 +306,40 @@ class Restores(Case):
             self.load({"w": 0})
         self.assertIsInstance(caught.exception.failures[0][0], ModuleNotFoundError)
 
+    def test_errors_of_the_users_classes_stay_as_they_are(self):
+        class Noting(dcp.DefaultSavePlanner):
+            def create_global_plan(self, plans):
+                plans, metadata = super().create_global_plan(plans)
+                metadata.planner_data = Outdated(KeyError)
+                return plans, metadata
+
+        for kind in ValueError, RuntimeError:
+            self.save({"w": Outdated(kind)})
+            with self.assertRaises(dcp.CheckpointException) as caught:
+                self.load({"w": 0})
+            self.assertIsInstance(caught.exception.failures[0][0], kind)
+        self.save({"w": 1}, planner=Noting())
+        self.assertRaises(KeyError, DaosReader(*self.place).read_metadata)
+
+    def test_damaged_metadata(self):
+        self.save({"w": torch.ones(5, 7)})
+        path, reader = self.mounted / ".metadata", DaosReader(*self.place)
+        data = path.read_bytes()
+        end = data.index(b"\npydaos crc32")
+        for at in self.rng.sample(range(end), 40):
+            path.write_bytes(data[:at] + bytes([data[at] ^ 1]) + data[at + 1:])
+            self.assertRaisesRegex(OSError, f"checksum.*{self.top}/.metadata", reader.read_metadata)
+        path.write_bytes(data[:end] + data[data.index(b"\n", end + 1):])  # as release 10.0.0 has written it
+        self.same(self.load({"w": torch.zeros(5, 7)}), {"w": torch.ones(5, 7)})
+
+    def test_record_that_is_marked_as_a_directory(self):
+        self.save({"w": types.SimpleNamespace(tensor=torch.ones(3))})
+        path, = self.mounted.glob("*.distcp")
+        data = bytearray(path.read_bytes())
+        data[data.rindex(b"archive/data/0") - 8] |= 0x10
+        path.write_bytes(data)
+        self.assertRaisesRegex(dcp.CheckpointException, "damaged.*as a directory", self.load, {"w": 0})
+
     def test_autograd_sees_the_change(self):
         weight = torch.ones(MIB, device=DEVICE, requires_grad=True)
         self.save({"w": weight})
@@ -343,7 +390,8 @@ class Restores(Case):
         self.assertRaisesRegex(OSError, f"damaged.*{self.top}/.metadata", DaosReader(*self.place).read_metadata)
 
     def test_memory_is_bounded(self):
-        state = {f"w{nr}": torch.full((64 * MIB,), nr, dtype=torch.uint8) for nr in range(4)}
+        state = {f"w{nr}": torch.full((64 * MIB,), nr, dtype=torch.uint8) for nr in range(2)}
+        state["views"] = list(torch.ones(128 * MIB, dtype=torch.uint8).chunk(2))
         for work in self.save, self.load:
             ctypes.CDLL(None).malloc_trim(0)
             pathlib.Path("/proc/self/clear_refs").write_text("5")
@@ -371,6 +419,87 @@ state["w"].zero_()"""], check=True)
             self.load({"w": tensor.fill_(2)})
         torch.cuda.synchronize()
         self.assertEqual(tensor.unique().tolist(), [1])
+
+
+class Signals(Case):
+    """A job that is preempted saves in a signal handler, or raises an exception there."""
+
+    def at_each_place(self, work, handler, ignored=()):
+        """Run `work` with a signal after one call of a builtin. Yields once for each line of pydaos that makes such a call."""
+        def watch(frame, event, function):
+            place = frame.f_code.co_filename, frame.f_lineno
+            if event == "c_return" and place not in met and "/pydaos/" in place[0] and not place[0].endswith(ignored):
+                met.append(place)
+                sys.setprofile(None)
+                signal.raise_signal(signal.SIGUSR1)
+
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, lambda *_: handler()))
+        self.addCleanup(faulthandler.cancel_dump_traceback_later)
+        met = []
+        for nr in itertools.count():
+            faulthandler.dump_traceback_later(120, exit=True)
+            sys.setprofile(watch)
+            try:
+                work(nr)
+            finally:
+                sys.setprofile(None)
+            if len(met) == nr:
+                return self.assertGreater(nr, 10)
+            yield nr, met[-1]
+
+    def test_handler_saves_with_the_same_writer(self):
+        def save(name, value):
+            dcp.save({"w": torch.full((MIB // 4,), value)}, storage_writer=writer, checkpoint_id=f"{self.top}/{name}")
+
+        writer, values = DaosWriter(*self.place), itertools.count()
+        for nr, place in self.at_each_place(lambda nr: save("usual", nr), lambda: save("urgent", next(values)), SYSTEM_CALLS):
+            for name in "usual", "urgent":
+                self.assertEqual(self.load({"w": torch.zeros(MIB // 4)}, checkpoint_id=f"{self.top}/{name}")["w"][-1], nr, place)
+
+    def test_no_thread_outlasts_an_interrupted_restore(self):
+        def slowly(*arguments, read=_fill._read):
+            begun.append(1)
+            time.sleep(0.02)
+            try:
+                return read(*arguments)
+            finally:
+                ended.append(1)
+
+        def interrupt():
+            time.sleep(0.005)
+            raise KeyboardInterrupt
+
+        def restore(nr):
+            with contextlib.suppress(dcp.CheckpointException):
+                dcp.load(state, storage_reader=reader)
+
+        state, reader, begun, ended = {"w": torch.ones(5 * MIB)}, DaosReader(*self.place), [], []
+        self.save(state)
+        with unittest.mock.patch.object(_fill, "_read", slowly):
+            for _, place in self.at_each_place(restore, interrupt, SYSTEM_CALLS):
+                self.assertEqual(len(begun), len(ended), place)
+
+    def test_handler_saves_while_a_thread_starts(self):
+        def urgent():
+            self.save(state, checkpoint_id=f"{self.top}/urgent")
+            write()
+
+        def write():
+            with Checkpoint(*self.place).writer("file") as file:
+                file.write(bytes(9 * MIB))
+
+        def watch(frame, event, function):
+            if event == "c_return" and (function.__name__.startswith("start_") or frame.f_code.co_name == "start_thread"):
+                sys.setprofile(None)
+                handled.append(urgent())
+
+        state, handled = {"w": torch.ones(5 * MIB)}, []
+        self.addCleanup(faulthandler.cancel_dump_traceback_later)
+        faulthandler.dump_traceback_later(120, exit=True)
+        for work in lambda: self.save(state), lambda: self.load(state), write:
+            sys.setprofile(watch)
+            work()
+        self.assertEqual(len(handled), 3)
 
 
 @unittest.skipIf(safetensors is None, "the package safetensors is missing")
@@ -421,6 +550,12 @@ class Models(Case):
         for bad in [], {"a": 1}, {"a": "../x"}, {"a": "/x"}, {"a": "x\0"}, {"a": "\ud800"}:
             self.put("bad.json", json.dumps({"weight_map": bad}).encode())
             self.assertRaisesRegex(OSError, "damaged.*bad.json", self.model, "bad.json")
+
+    def test_one_shard_is_no_model(self):
+        for nr in 1, 2:
+            self.put(f"{nr}/model-00001-of-0000{nr}.safetensors", safetensors.torch.save({"a": torch.ones(1)}))
+        self.assertEqual([*self.model("1"), *self.model("2/model-00001-of-00002.safetensors")], ["a", "a"])
+        self.assertRaisesRegex(FileNotFoundError, "only the shard", self.model, "2")
 
     def test_bad_headers(self):
         def file(header, data=bytes(8)):

@@ -1,4 +1,5 @@
 """Datasets and checkpoints, in the container tank/files. $MOUNT is an uncached mount of it; Training does without."""
+import copy
 import errno
 import io
 import os
@@ -179,6 +180,14 @@ class Datasets(Case):
         self.assertRaisesRegex(ValueError, "cont", Dataset, "tank")
         self.assertRaisesRegex(ValueError, "batch_size", IterableDataset, "tank", "files", batch_size=0)
 
+    def test_pickles_of_release_10(self):
+        self.put("1", b"1")
+        for kind in Dataset, IterableDataset:
+            data = kind("tank", "files", self.top, int)
+            for name in "_Files__with_path", "_IterableDataset__seed", "_IterableDataset__epoch":
+                vars(data).pop(name, None)
+            self.assertEqual(next(iter(pickle.loads(pickle.dumps(data)))), 1)
+
 
 class Checkpoints(Case):
     def test_options(self):
@@ -229,6 +238,19 @@ class Checkpoints(Case):
             else:
                 self.assertTrue(stream.getvalue() == data)
 
+    def test_reader_in_a_forked_child_needs_no_file(self):
+        data = b"x" * 16 * MIB
+        self.put("f", data)
+        stream = self.files.reader("f")
+        if (pid := os.fork()) == 0:
+            try:
+                stream.readinto(bytearray(len(data)))
+                self.mounted.joinpath("f").write_bytes(b"")
+                os._exit(stream.getvalue() != data)
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(pid, 0)[1], 0)
+
     def test_reader_writes_no_local_file(self):
         """The servers may encrypt their storage, which no client can find out."""
         def files():
@@ -255,6 +277,8 @@ class Checkpoints(Case):
         for last in (lambda s: s.getvalue(), lambda s: bytes(s.getbuffer()), lambda s: s.read(), lambda s: s.read1(MIB), list, next,
                      lambda s: s.readline(), lambda s: s.readlines(), lambda s: s.write(b"x"), lambda s: s.writelines([b"y"]),
                      lambda s: s.truncate(9 * MIB), lambda s: pickle.loads(pickle.dumps(s)).read(), lambda s: read_into(s, 10),
+                     lambda s: s.__getstate__()[:2], lambda s: s.__setstate__((b"x" * 17 * MIB, 0, None)),
+                     lambda s: setattr(s, "name", "f") or vars(copy.copy(s)),
                      lambda s: (s.seek(len(data) + 9), read_into(s, MIB), s.tell())):
             at, nr = rng.randrange(len(data) - 20000), rng.randrange(20000, 9 * MIB)
             ours, plain = [(s.seek(at), read_into(s, nr), s.tell(), s.seek(at + 10000), last(s), s.seek(0),
@@ -297,10 +321,24 @@ class Checkpoints(Case):
             signal.raise_signal(signal.SIGUSR1)
 
         self.put("f", b"old")
-        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, signal.default_int_handler))
-        with unittest.mock.patch.object(_native, "create", interrupted):
-            self.assertRaises(KeyboardInterrupt, self.put, "f", bytes(9 * MIB))
-        self.assertEqual(os.listdir(self.mounted), ["f"])
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.getsignal(signal.SIGUSR1))
+        for kind in KeyboardInterrupt, RuntimeError, TimeoutError:
+            signal.signal(signal.SIGUSR1, unittest.mock.Mock(side_effect=kind("from the handler")))
+            with unittest.mock.patch.object(_native, "create", interrupted):
+                self.assertRaisesRegex(kind, "from the handler", self.put, "f", bytes(9 * MIB))
+            self.assertEqual(os.listdir(self.mounted), ["f"])
+
+    def test_writer_that_is_closed_while_the_interpreter_ends(self):
+        """Its thread has stopped by then, in the middle of a piece."""
+        subprocess.run([sys.executable, "-c", f"""
+import fsspec, threading, time
+from pydaos import _native
+def write(*arguments, write=_native.write, main=threading.get_ident(), current=threading.get_ident):
+    return write(*arguments) if current() == main else time.sleep(1000)
+_native.write = write
+file = fsspec.filesystem("daos").open("tank/files{self.top}", "wb")
+file.write(b"x" * {9 * MIB})"""], check=True, timeout=120)
+        self.assertTrue(self.mounted.read_bytes() == b"x" * 9 * MIB)
 
     def test_killed_writer(self):
         self.put("f", b"old")

@@ -4,11 +4,10 @@ from __future__ import annotations
 import mmap
 import os
 import threading
-from concurrent import futures
-from contextlib import suppress
 from typing import Callable
 
 from . import _native
+from ._workers import Job, Workers
 
 BEHIND_BYTES = 64 * 1024 * 1024
 
@@ -18,8 +17,8 @@ class WriteBehind:
 
     def __init__(self) -> None:
         self._buffers = [mmap.mmap(-1, BEHIND_BYTES, mmap.MAP_PRIVATE) for _ in range(2)]
-        self._thread: futures.ThreadPoolExecutor | None = None
-        self._pending: futures.Future[None] | None = None
+        self._thread = Workers(1)
+        self._pending: Job | None = None
         self._pid = os.getpid()
 
     def start(self, data: memoryview, store: Callable[[memoryview], None]) -> None:
@@ -33,12 +32,8 @@ class WriteBehind:
         def run() -> None:
             begun.set()
             store(copy)
-        try:
-            self._thread = self._thread or futures.ThreadPoolExecutor(1, "pydaos")
-            self._pending = self._thread.submit(run)
-        except (RuntimeError, ImportError):  # while the interpreter ends, there are no new threads, and the class cannot be loaded
-            store(copy)
-            return
+        self._pending = Job(run)
+        self._thread.submit(self._pending)
         begun.wait()  # else a caller that keeps the GIL would hold the thread up
 
     def wait(self) -> None:
@@ -51,7 +46,7 @@ class WriteBehind:
 
     def end(self) -> None:
         """Wait without raising, and let the thread go."""
-        if self._thread is not None and self._pid == os.getpid():
-            with suppress(OSError):
-                self.wait()
-            self._thread.shutdown(wait=False)
+        if self._pid == os.getpid():
+            if self._pending is not None:
+                self._pending.cancel()
+            self._thread.close()

@@ -48,3 +48,8 @@ def require_names(pool: Any, cont: Any) -> None:
     for what, name in (("pool", pool), ("cont", cont)):
         if not isinstance(name, str) or not name:
             raise ValueError(f"{what} must be a label or a UUID, not {name!r}")
+
+
+def is_system_error(error: BaseException | None) -> bool:
+    """Tell whether a call has failed. A signal handler may raise an `OSError` without a number, such as `TimeoutError("slow")`."""
+    return isinstance(error, OSError) and error.errno is not None

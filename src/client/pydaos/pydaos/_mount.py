@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Any, NamedTuple, cast
 
 from . import _native
-from ._errors import EVICTED, require_names
+from ._errors import EVICTED, is_system_error, require_names
 from ._paths import LOOK, O_PATH, STORE, Opened, Result, Walker
 
 BACKUP_STATE = 2  # a result of reserved()
@@ -69,7 +69,7 @@ class _Naming:
         pass
 
     def __exit__(self, kind: Any, error: Any, traceback: Any) -> None:
-        if isinstance(error, OSError):
+        if is_system_error(error):
             raise self._mount.error(error.errno, self._path) from None
 
 

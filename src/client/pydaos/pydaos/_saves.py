@@ -59,7 +59,7 @@ class _Order:
     """Numbers the saves of this process in the order of the program's calls, however late their threads run."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # a signal handler may save too
         self._last_ns = 0
         self._began: weakref.WeakKeyDictionary[threading.Thread, int] = weakref.WeakKeyDictionary()  # 0: the time is used
         self._latest: dict[object, tuple[int, int]] = {}  # the beginning and the number of each checkpoint's latest save
@@ -70,8 +70,9 @@ class _Order:
 
     def begin(self) -> int:
         """Return a time for the calling thread's save, after giving one to every asynchronous save that has none."""
+        threads = _async_threads()
         with self._lock:
-            for thread in _async_threads():
+            for thread in threads:
                 self._began.setdefault(thread, self._now_ns())
             began_ns = self._began.get(threading.current_thread())
             self._began[threading.current_thread()] = 0  # a callback of the future may save again in this thread

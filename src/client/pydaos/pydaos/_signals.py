@@ -10,14 +10,17 @@ from typing import Callable, TypeVar
 Result = TypeVar("Result")
 
 
-def _start(run: Callable[[], None], threads: list[int]) -> None:
-    """Start a thread and list it, with no handler in between. `threading.Thread` takes locks that interrupted code may hold."""
+def start_thread(run: Callable[[], None], threads: list[int]) -> None:
+    """Start a thread and list it, with no handler in between. `threading.Thread` takes locks that interrupted code may hold.
+
+    The list stays as it is if the interpreter ends, or the process has too many threads.
+    """
+    nr = len(threads)
     try:
         threads.extend(map(_thread.start_new_thread, [run], [()]))
-    except RuntimeError:  # the interpreter ends, or the process has too many threads
-        if threads:
+    except RuntimeError:
+        if len(threads) > nr:  # it came from a handler
             raise
-        run()
 
 
 def uninterrupted(call: Callable[[], Result]) -> Result:
@@ -45,7 +48,9 @@ def uninterrupted(call: Callable[[], Result]) -> Result:
     collects = gc.isenabled()
     try:
         gc.disable()  # a finalizer in the other thread could wait for a lock of this one, such as that of a logging handler
-        _start(run, threads)
+        start_thread(run, threads)
+        if not threads:
+            run()
         wait()
     finally:
         try:

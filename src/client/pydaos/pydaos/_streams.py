@@ -16,6 +16,7 @@ from typing import Any, Callable
 
 from . import _native
 from ._behind import BEHIND_BYTES, WriteBehind
+from ._errors import is_system_error
 from ._mount import Mount
 from ._paths import LOOK, O_PATH, STORE, Opened, call_one
 
@@ -172,10 +173,10 @@ class WriteBuffer(io.BufferedIOBase):
 
     mode = "wb"
     _needs_hidden = False  # also for a small file
+    _open: _native.File | None = None  # the directory
 
     def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
         super().__init__()
-        self._open: _native.File | None = None  # the directory
         self._hidden: _native.File | None = None
         self._found: Opened | None = None  # under the file's name, at the open
         self._behind: WriteBehind | None = None  # from the first full buffer on
@@ -234,9 +235,10 @@ class WriteBuffer(io.BufferedIOBase):
                 try:
                     self._hidden = _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
                                                   options.class_id, options.file_chunk_bytes)
-                except (KeyboardInterrupt, SystemExit):  # a signal's handler runs after the call, but before the assignment
-                    with suppress(OSError):
-                        _native.remove(directory, self._partial_name, False)
+                except BaseException as error:
+                    if not is_system_error(error):  # a signal's handler runs after the call, but before the assignment
+                        with suppress(OSError):
+                            _native.remove(directory, self._partial_name, False)
                     raise
                 self._take_permissions(old)
         return self._hidden

@@ -5,6 +5,7 @@ import bisect
 import errno
 import functools
 import io
+import os
 import threading
 from typing import Any, Callable
 
@@ -30,12 +31,15 @@ class WholeFile(io.BytesIO):
 
     `readinto()` frees the pages that it has delivered, so `torch.load()` never has them twice. If they are needed again, they come
     from the file, which stays open for that, and are then kept. Their checksums tell whether somebody has written into it meanwhile.
+    A forked child frees nothing, because only its parent keeps a removed file alive.
     """
+
+    __slots__ = "_source", "_lock", "_pid", "_freed"  # the state of a BytesIO has the other attributes
 
     def __init__(self, source: Reader) -> None:
         super().__init__(bytes(source.size))  # the only reference, so this is not copied
         self._source: Reader | None = source  # None: all pages are there, and stay
-        self._lock = threading.RLock()
+        self._lock, self._pid = threading.RLock(), os.getpid()
         self._freed: list[tuple[int, int, int]] = []  # beginning, end and checksum; sorted
         with super().getbuffer() as memory:
             _native.prefer_huge_pages(memory)
@@ -73,7 +77,7 @@ class WholeFile(io.BytesIO):
         target = bytes_of(buffer)
         with self._lock:
             self._prepare_read(len(target))
-            if self._source is None or len(target) < _FREED_BYTES_MIN:
+            if self._source is None or len(target) < _FREED_BYTES_MIN or self._pid != os.getpid():
                 return super().readinto(target)
             first = self.tell()
             last = max(min(first + len(target), self._source.size), first)
@@ -90,7 +94,7 @@ class WholeFile(io.BytesIO):
         self._source = None
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
-        return io.BytesIO, (), (self.getvalue(), self.tell(), None)
+        return io.BytesIO, (), self.__getstate__()
 
     getbuffer = _with_all_bytes(io.BytesIO.getbuffer)
     getvalue = _with_all_bytes(io.BytesIO.getvalue)
@@ -99,4 +103,6 @@ class WholeFile(io.BytesIO):
     truncate = _with_all_bytes(io.BytesIO.truncate)
     write = _with_all_bytes(io.BytesIO.write)
     writelines = _with_all_bytes(io.BytesIO.writelines)
+    __getstate__ = _with_all_bytes(vars(io.BytesIO)["__getstate__"])
+    __setstate__ = _with_all_bytes(vars(io.BytesIO)["__setstate__"])
     __next__ = _with_all_bytes(io.BytesIO.__next__)

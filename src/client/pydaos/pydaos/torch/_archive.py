@@ -17,6 +17,7 @@ END_BYTES = 2048  # the records before the storage take less, and so do those af
 _LOCAL_HEADER = struct.Struct("<4s22xHH")  # signature, length of the name, length of the extra field
 _LOCAL_SIGNATURE, _DESCRIPTOR_SIGNATURE = b"PK\3\4", b"PK\7\x08"
 _LAST_RECORD_BYTES = 22
+_IS_DIRECTORY = 0x10
 _STORAGE_TYPES = {
     "BFloat16Storage": torch.bfloat16, "BoolStorage": torch.bool, "ByteStorage": torch.uint8, "CharStorage": torch.int8,
     "ComplexDoubleStorage": torch.complex128, "ComplexFloatStorage": torch.complex64, "DoubleStorage": torch.float64,
@@ -169,6 +170,19 @@ def check_records(data: bytes) -> bool:
     records = [record for record in zipfile.ZipFile(io.BytesIO(data)).infolist() if record.file_size > 0]
     checked = [record for record in records if record.compress_type == zipfile.ZIP_STORED and record.CRC != 0]
     for record in checked:
+        if record.external_attr & _IS_DIRECTORY:  # PyTorch would leave the tensor's memory as it is
+            raise zipfile.BadZipFile(f"{record.filename} is marked as a directory")
         if record.CRC != _native.crc(memoryview(data)[_data_offset(data, record):][:record.file_size]):
             raise zipfile.BadZipFile(f"{record.filename} does not match its checksum")
     return len(checked) == len(records)
+
+
+def is_sound(data: bytes) -> bool:
+    """Tell whether an archive is certainly undamaged, also in the headers, which no checksum covers."""
+    try:
+        reader = torch._C.PyTorchFileReader(io.BytesIO(data))
+        for name in reader.get_all_records():
+            reader.get_record(name)
+        return check_records(data) and zipfile.ZipFile(io.BytesIO(data)).testzip() is None
+    except Exception:
+        return False

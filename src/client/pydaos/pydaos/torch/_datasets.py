@@ -8,7 +8,7 @@ import random
 import stat
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any, TypeVar
 
 import torch.utils.data
@@ -16,6 +16,7 @@ import torch.utils.data
 from .. import _native
 from .._mount import LIST_BATCH, Mount, Stat, absolute, reserved
 from .._streams import Reader
+from ._threads import Pipeline
 
 _Self = TypeVar("_Self", bound="_Files")
 _NAMED_MAX = 5  # omissions in a warning
@@ -52,19 +53,23 @@ def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, i
             omissions.append(str(error.strerror))
             return []
 
-    files, level = [], [top]
-    with ThreadPoolExecutor(workers) as pool:
-        while level:
-            listings = pool.map(list_dir, level) if len(level) > 1 else [list_dir(level[0])]
-            level = []
-            for listing in listings:
-                for path, st in listing:
-                    if stat.S_ISDIR(st.mode) and not mount.is_link(path):
-                        level.append(path)
-                    elif stat.S_ISREG(st.mode):
-                        files.append((path, st.size))
-                    else:
-                        omissions.append(_omission(path, st))
+    def add(listing: list[tuple[str, Stat]]) -> None:
+        for path, st in listing:
+            if stat.S_ISDIR(st.mode) and not mount.is_link(path):
+                below.append(path)
+            elif stat.S_ISREG(st.mode):
+                files.append((path, st.size))
+            else:
+                omissions.append(_omission(path, st))
+
+    files: list[tuple[str, int]] = []
+    below = [top]
+    with Pipeline(0, workers) as pipeline:
+        while below:
+            level, below = below, []
+            for path in level:
+                pipeline.add(partial(list_dir, path), add, 0, here=len(level) == 1)
+            pipeline.finish()
     if omissions:
         named = "; ".join(sorted(omissions)[:_NAMED_MAX]) + ("; ..." if len(omissions) > _NAMED_MAX else "")
         warnings.warn(f"The dataset {mount.url(top)} leaves out {len(omissions)} of its entries: {named}", RuntimeWarning, stacklevel=4)
@@ -73,6 +78,8 @@ def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, i
 
 class _Files:
     """What both kinds of dataset share. Users' subclasses often have a `_transform` or an `_epoch`, so such names are mangled."""
+
+    __with_path = False  # a pickle of release 10.0.0 has no such attribute
 
     def __init__(self, pool: str | None, cont: str | None, path: str | os.PathLike[str] | None, transform_fn: Callable[..., Any],
                  readdir_batch_size: int, dir_cache_size: int, readdir_workers: int, with_path: bool) -> None:
@@ -176,6 +183,8 @@ class IterableDataset(_Files, torch.utils.data.IterableDataset):
     With `shuffle`, the files are shuffled before they are divided. The order depends only on `seed`, which all ranks must share, and on
     `set_epoch()`.
     """
+
+    __epoch: torch.Tensor | None = None  # a pickle of release 10.0.0 has no such attribute
 
     def __init__(self, pool: str | None = None, cont: str | None = None, path: str | os.PathLike[str] | None = None,
                  transform_fn: Callable[..., Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,

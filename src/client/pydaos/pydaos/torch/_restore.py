@@ -4,9 +4,9 @@ from __future__ import annotations
 import errno
 import io
 import mmap
-import pickle
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import Any, NamedTuple
 
 import torch
@@ -15,7 +15,7 @@ from torch.distributed.checkpoint import default_planner, filesystem, planner
 from .. import _native
 from .._mount import Mount, absolute
 from .._streams import MIB
-from ._archive import END_BYTES, Layout, check_records, find_layout
+from ._archive import END_BYTES, Layout, check_records, find_layout, is_sound
 from ._fill import Filler, Part, Source, memory_of, new_tensor, open_sources
 
 _SMALL_BYTES = 256 * 1024  # such an item is fetched whole, together with its neighbours
@@ -37,14 +37,14 @@ class _Stored(NamedTuple):
 
 
 @contextmanager
-def blaming(source: Source, name: str, intact: bool = False) -> Iterator[None]:
-    """For a block that decodes bytes of the file. If they are `intact`, a class that is missing or forbidden is not the file's fault."""
+def blaming(source: Source, name: str, are_sound: Callable[[], bool] = lambda: False) -> Iterator[None]:
+    """For a block that decodes bytes of the file. If they are sound, an error is not the file's fault, and stays as it is."""
     try:
         yield
     except MemoryError:
         raise
     except Exception as error:
-        if intact and isinstance(error, (ImportError, AttributeError, pickle.UnpicklingError)):
+        if are_sound():
             raise
         reason = str(error).strip().partition("\n")[0]
         raise OSError(errno.EBADMSG, f"The file may be damaged: {name} cannot be decoded ({type(error).__name__}: {reason})",
@@ -161,8 +161,8 @@ class _Restore:
         with blaming(source, first.storage_index.fqn):
             if descriptors := getattr(place, "transform_descriptors", None):
                 data = filesystem._StorageReaderTransforms().transform_load_stream(first, descriptors, io.BytesIO(data)).read(-1)
-            intact = check_records(data)
-        with blaming(source, first.storage_index.fqn, intact):
+            check_records(data)
+        with blaming(source, first.storage_index.fqn, partial(is_sound, data)):
             if first.type == planner.LoadItemType.BYTE_IO:
                 for item in one.items:
                     self._planner.load_bytes(item, io.BytesIO(data))

@@ -6,6 +6,7 @@ import json
 import math
 import os
 import posixpath
+import re
 import reprlib
 import stat
 from collections.abc import Iterable
@@ -18,6 +19,7 @@ from ._fill import Filler, Part, Source, new_tensor, open_sources
 
 _JSON_BYTES_MAX = 100_000_000  # the format's limit for a header
 _INDEX_SUFFIX, _FILE_SUFFIX = ".safetensors.index.json", ".safetensors"
+_SHARD_NAME = re.compile(r".*-\d+-of-(?P<nr>\d+)\.safetensors")
 # The bits of an element, and the name in PyTorch.
 _TYPES = {
     "BOOL": (8, "bool"), "U8": (8, "uint8"), "I8": (8, "int8"), "U16": (16, "uint16"), "I16": (16, "int16"), "U32": (32, "uint32"),
@@ -112,6 +114,8 @@ def _find_model(mount: Mount, path: str) -> str:
         raise OSError(errno.ENOENT, f"The directory has no *{_FILE_SUFFIX} and no *{_INDEX_SUFFIX}", mount.url(path))
     if len(found) > 1:
         raise ValueError(f"{mount.url(path)} has both {found[0]} and {found[1]}; name a file or an index")
+    if (shard := _SHARD_NAME.fullmatch(found[0])) and int(shard["nr"]) > 1:
+        raise OSError(errno.ENOENT, f"The directory has only the shard {found[0]}; add the others and their index", mount.url(path))
     return absolute(path, found[0])
 
 

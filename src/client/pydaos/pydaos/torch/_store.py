@@ -36,10 +36,10 @@ def _changed(name: str) -> RuntimeError:
 class _Original:
     """The memory of one of the caller's tensors, and the checksum that the archive has for it. A checksum of 0 is not compared."""
 
-    def __init__(self, name: str, piece: _Piece, crc: int) -> None:
-        self._name, self._memory, self._crc = name, piece.owner, crc
-        self._place = _native.address(piece.data), len(piece.data)
-        self._left_bytes, self._copied_crc = len(piece.data), 0
+    def __init__(self, name: str, tensor: torch.Tensor) -> None:
+        self._name, self._memory, self.crc = name, tensor.untyped_storage(), 0
+        self._place = self._memory.data_ptr(), self._memory.nbytes()
+        self._left_bytes, self._copied_crc = size_of(tensor), 0
 
     def copy_next(self, data: memoryview, to: memoryview) -> None:
         """The copy is compared, because the tensor may change and change back. The reader would refuse one that differs."""
@@ -48,7 +48,7 @@ class _Original:
         _native.copy(to, data)
         self._left_bytes -= len(data)
         self._copied_crc = _native.join_crcs(self._copied_crc, _native.crc(to), len(to))
-        if self._left_bytes == 0 and self._crc not in (0, self._copied_crc):
+        if self._left_bytes == 0 and self.crc not in (0, self._copied_crc):
             raise _changed(self._name)
 
 
@@ -93,15 +93,26 @@ def _on_host(tensor: torch.Tensor) -> torch.Tensor:
     return pinned((like.numel(),), like.dtype, tensor.device).as_strided(like.shape, like.stride()).copy_(tensor)
 
 
+def _alone(tensor: torch.Tensor) -> torch.Tensor:
+    """The same memory, with a storage of its own. The tensor must be contiguous."""
+    begin = tensor.storage_offset() * tensor.element_size()
+    return tensor.new_empty(0).set_(tensor.untyped_storage()[begin:begin + size_of(tensor)], 0, tensor.shape, tensor.stride())
+
+
 def _serialize(name: str, tensor: torch.Tensor, is_copy: bool) -> list[_Piece]:
+    original = None if is_copy else _Original(name, tensor)
     if tensor.untyped_storage().nbytes() != size_of(tensor):  # torch.save() of a view would store the whole tensor behind it
-        tensor, is_copy = tensor.clone(), True
+        if original is not None and tensor.is_contiguous() and not (tensor.is_conj() or tensor.is_neg() or tensor.is_quantized):
+            tensor = _alone(tensor)
+        else:
+            tensor, original = tensor.clone(), None
     pieces = _Archive(tensor).pieces()
     if type(tensor) is not torch.Tensor:
         return _checked(name, b"".join([piece.data.obj for piece in pieces]))
     for at, piece in enumerate(pieces):
-        if piece.owner is not None and not is_copy:
-            pieces[at] = piece._replace(owner=_Original(name, piece, recorded_crc(pieces[at + 1].data) or 0))
+        if piece.owner is not None and original is not None:
+            original.crc = recorded_crc(pieces[at + 1].data) or 0
+            pieces[at] = piece._replace(owner=original)
     return pieces
 
 

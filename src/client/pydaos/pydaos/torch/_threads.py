@@ -2,8 +2,9 @@
 from __future__ import annotations
 
 from collections import deque
-from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Callable
+
+from .._workers import Job, Workers
 
 THREAD_NR = 4
 
@@ -14,34 +15,32 @@ class Pipeline:
     The weights of the unfinished jobs add up to at most `limit`, unless there is only one. When the `with` block has ended, no job runs.
     """
 
-    def __init__(self, limit: int) -> None:
+    def __init__(self, limit: int, thread_nr: int = THREAD_NR) -> None:
         self._limit, self._weight = limit, 0
-        self._threads = ThreadPoolExecutor(THREAD_NR, "pydaos")
-        self._jobs: deque[tuple[Future[Any], Callable[[Any], None], int]] = deque()
+        self._threads = Workers(thread_nr)
+        self._jobs: deque[tuple[Job, Callable[[Any], None], int]] = deque()
 
     def _finish_one(self) -> None:
-        future, then, weight = self._jobs.popleft()
+        job, then, weight = self._jobs[0]
+        result = job.result()
+        self._jobs.popleft()  # not earlier, because an exception may end the wait
         self._weight -= weight
-        then(future.result())
+        then(result)
 
     def make_room(self, weight: int) -> None:
         """Call this before preparing a job."""
         while self._jobs and (self._weight + weight > self._limit or self._jobs[0][0].done()):
             self._finish_one()
 
-    def add(self, job: Callable[[], Any], then: Callable[[Any], None], weight: int, here: bool) -> None:
+    def add(self, call: Callable[[], Any], then: Callable[[Any], None], weight: int, here: bool) -> None:
         """With `here`, the job runs in the caller's thread."""
-        future: Future[Any] | None = None
-        if not here:
-            try:
-                future = self._threads.submit(job)
-            except RuntimeError:  # there are no new threads, as when a save goes on while the interpreter ends
-                self._threads.shutdown()  # an earlier thread may have taken the job all the same
-        if future is None:
-            future = Future()
-            future.set_result(job())
-        self._jobs.append((future, then, weight))
+        job = Job(call)
+        self._jobs.append((job, then, weight))
         self._weight += weight
+        if here:
+            job.run_here()
+        else:
+            self._threads.submit(job)
 
     def finish(self) -> None:
         while self._jobs:
@@ -55,4 +54,6 @@ class Pipeline:
             if kind is None:
                 self.finish()
         finally:
-            self._threads.shutdown(cancel_futures=True)
+            for job, _, _ in reversed(self._jobs):  # first those that have not begun
+                job.cancel()
+            self._threads.close()

@@ -9,11 +9,13 @@ import os
 import pickle
 import re
 import threading
+from collections import deque
 from typing import Any
 
 import torch
 from torch.futures import Future
 
+from .. import _native
 from .._mount import Mount, absolute
 from .._saves import Save, metadata_name, require_no_collective
 from ._fill import open_sources
@@ -30,6 +32,10 @@ from ._store import store
 __all__ = ["DaosReader", "DaosWriter"]
 
 _URL = re.compile(r"daos:/|[a-zA-Z][\w+.:-]*://")  # pathlib makes one slash of two
+_CHECKSUM = b"\npydaos crc32 %08x"  # of the metadata's pickle, which it follows
+_CHECKSUM_PATTERN = re.compile(rb"\npydaos crc32 ([0-9a-f]{8})")
+_LAST_LINES_BYTES = 128
+_NESTED_MAX = 8
 
 
 def _finished(result: Any) -> Future[Any]:
@@ -67,12 +73,28 @@ class _Directory:
         return plan
 
 
-class _Running(threading.local):
-    """The save that a thread runs. `async_save()` starts a thread for each save, and they may share a writer."""
+@dataclasses.dataclass(eq=False)
+class _Call:
+    """One call of `save()` on this rank."""
 
-    directory: str | None = None  # if the save has named one
+    directory: str
+    is_set_up: bool = False
     lone_rank: int | None = None  # this rank, if it saves without the others
     save: Save | None = None
+
+
+class _Running(threading.local):
+    """The saves that a thread runs. They may share a writer: `async_save()` starts a thread for each, and a signal handler nests them.
+
+    Only a coordinator whose save succeeds hears of its end, so the earlier calls may be over.
+    """
+
+    def __init__(self) -> None:
+        self.calls: deque[_Call] = deque(maxlen=_NESTED_MAX)
+
+    def innermost(self) -> _Call:
+        """Some versions of `async_save()` call `reset()` in a thread that does not save."""
+        return next((call for call in reversed(self.calls) if call.is_set_up), self.calls[-1])
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _Running, ()
@@ -94,19 +116,22 @@ class DaosWriter(_Directory, storage.StorageWriter):
 
     def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
         super().reset(checkpoint_id)
-        self._running.directory = self._inner(checkpoint_id) if checkpoint_id else None
+        self._running.calls.append(_Call(self._inner(checkpoint_id) if checkpoint_id else self.path))
 
     def set_up_storage_writer(self, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
-        running = self._running
-        running.save, running.lone_rank = None, None if kwargs.get("use_collectives", True) else kwargs["rank"]
-        if running.lone_rank is not None:
-            require_no_collective(self._mount, running.directory or self.path)
+        calls = self._running.calls
+        if not calls or calls[-1].is_set_up:  # an older PyTorch does not call reset()
+            calls.append(_Call(self.path))
+        call = calls[-1]
+        call.is_set_up, call.lone_rank = True, None if kwargs.get("use_collectives", True) else kwargs["rank"]
+        if call.lone_rank is not None:
+            require_no_collective(self._mount, call.directory)
 
     def _save(self) -> Save:
-        running = self._running
-        if running.save is None:
-            running.save, running.directory = Save(self._mount, running.directory or self.path, running.lone_rank), None
-        return running.save
+        call = self._running.innermost()
+        if call.save is None:
+            call.save = Save(self._mount, call.directory, call.lone_rank)
+        return call.save
 
     def prepare_local_plan(self, plan: Any) -> Any:
         """The save takes its place in the order here, before this rank waits for the others."""
@@ -116,7 +141,7 @@ class DaosWriter(_Directory, storage.StorageWriter):
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
         """A plan names no file, because PyTorch may cache it for later saves."""
         self._mount.makedirs(self._save().directory)
-        return [dataclasses.replace(plan, storage_data=rank) for rank, plan in enumerate(plans, self._running.lone_rank or 0)]
+        return [dataclasses.replace(plan, storage_data=rank) for rank, plan in enumerate(plans, self._running.innermost().lone_rank or 0)]
 
     def write_data(self, plan: Any, save_planner: Any) -> Future[Any]:
         if not plan.items:
@@ -126,7 +151,9 @@ class DaosWriter(_Directory, storage.StorageWriter):
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         metadata.storage_data = {result.index: result.storage_data for of_rank in results for result in of_rank}
-        self._save().publish(pickle.dumps(metadata), {place.relative_path for place in metadata.storage_data.values()})
+        data = pickle.dumps(metadata)
+        self._save().publish(data + _CHECKSUM % _native.crc(data), {place.relative_path for place in metadata.storage_data.values()})
+        self._running.calls.remove(self._running.innermost())
 
 
 class DaosReader(_Directory, storage.StorageReader):
@@ -144,7 +171,10 @@ class DaosReader(_Directory, storage.StorageReader):
         path = absolute(self.path, metadata_name(kwargs.get("rank")))
         source = open_sources(self._mount, [path])[path]
         data = source.read(0, source.size)
-        with blaming(source, "the metadata"):
+        line = _CHECKSUM_PATTERN.search(data, max(len(data) - _LAST_LINES_BYTES, 0))  # other writers add none
+        if line is not None and int(line[1], 16) != _native.crc(memoryview(data)[:line.start()]):
+            raise source.damaged("the metadata does not match its checksum")
+        with blaming(source, "the metadata", lambda: line is not None):
             return pickle.loads(data)
 
     def set_up_storage_reader(self, metadata: Any, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
