@@ -141,7 +141,7 @@ struct dfuse {
 	_Atomic int found_fds[THREAD_SLOT_NR];          /* see pages/lower.c */
 	_Atomic uint32_t loss_nr;                       /* how often delayed changes were lost */
 	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
-	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
+	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due, checking;
 	struct notifier notifier, relay, range_notifier;
 	/* For call_in_thread(). They are separate, because one stalled writer can occupy all that
 	 * wait for the lock of its inode, and may need any of the others. */

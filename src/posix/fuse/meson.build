@@ -12,8 +12,8 @@ dfuse_warm_files = files(
   'names/second_id.c', 'node.c', 'opened.c', 'ops/kept_locks.c', 'ops/locks.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c',
   'ops/ops_name.c', 'ops/ops_write.c', 'ops/ops_xattr.c', 'ops/protection.c', 'ops/setgid.c', 'ops/sorted_names.c', 'pages/ahead.c',
   'pages/alias.c', 'pages/coherence.c', 'pages/direct.c', 'pages/eof_hole.c', 'pages/exclusive.c', 'pages/failed_write.c', 'pages/flush.c',
-  'pages/holes.c', 'pages/interest.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/originals.c', 'pages/page_io.c', 'pages/pages.c',
-  'pages/parts.c', 'pages/range_set.c', 'pages/reloads.c', 'pages/size.c', 'pages/split_call.c', 'pages/tell.c', 'pages/told.c', 'pages/write_chain.c',
+  'pages/holes.c', 'pages/interest.c', 'pages/lapse.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/originals.c', 'pages/page_io.c', 'pages/pages.c',
+  'pages/parts.c', 'pages/range_set.c', 'pages/reloads.c', 'pages/size.c', 'pages/split_call.c', 'pages/tell.c', 'pages/told.c', 'pages/version.c', 'pages/write_chain.c',
   'pages/write_call.c', 'pages/writeback.c', 'pages/zeroing.c', 'renew.c', 'request.c', 'rights.c', 'serve/jobs.c', 'serve/requests.c', 'serve/threads.c',
   'serve/waits.c', 'session.c', 'takeover/journal.c', 'takeover/state.c', 'tend.c', 'visit.c', 'volume.c')
 dfuse_cold = static_library('dfuse_cold', dfuse_cold_files, 'main.c', '../../base/os/cgroup.c',

@@ -53,6 +53,7 @@ struct node {
 	_Atomic bool is_truncating; /* a truncation has arrived, and is no setter of the size yet */
 	_Atomic bool paged;         /* the kernel may hold pages */
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
+	_Atomic bool is_elf;        /* its first page was that of a program or a library */
 	bool has_mappable; /* some were loaded while a program could map them for writing */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */

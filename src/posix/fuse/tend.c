@@ -1,9 +1,10 @@
 /*
  * What has to be done now and then: noticing lost locks, renewing the registrations of open files,
- * freeing files that had to wait for their last user, and storing the times of directories. The
+ * checking their pages, freeing files that had to wait for their last user, and storing the times of directories. The
  * jobs exist only while there is such work.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pressure.h"
@@ -92,10 +93,28 @@ renewer(void *arg)
 
 	while (more && job_wait(&d->renewing, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
 		d->renew_due = false;
-		mappings_check_due(d);
 		more = renew_all(d);
 		dfuse_lock(d);
 		d->renewing = more = more || d->renew_due;
+		dfuse_unlock(d);
+	}
+}
+
+/* It waits for no server, so it is on time when they are away. */
+static void
+checker(void *arg)
+{
+	struct dfuse *d = arg;
+	uint64_t pause_ns = TICK_MS * MS_NS;
+	bool more = true;
+
+	while (more && job_wait(&d->checking, pause_ns) == 0 && !serve_ending(d)) {
+		const uint64_t due_ns = mappings_lapse(d), now_ns = dfuse_now_ns();
+
+		mappings_check_due(d);
+		pause_ns = due_ns > now_ns ? MIN(due_ns - now_ns, TICK_MS * MS_NS) : 1;
+		dfuse_lock(d);
+		d->checking = more = d->renewing;
 		dfuse_unlock(d);
 	}
 }
@@ -113,6 +132,8 @@ tend_soon(struct dfuse *d, bool sweep)
 	d->tend_due = d->renew_due = true;
 	if (!d->renewing)
 		d->renewing = job_start(renewer, d) == 0;
+	if (!d->checking)
+		d->checking = job_start(checker, d) == 0;
 	if (sweep && !d->sweeping)
 		d->sweeping = job_start(sweeper, d) == 0;
 	if (!d->tending)

@@ -17,6 +17,7 @@ struct dfs_watch {
 	enum { WATCHES_ENTRY, WATCHES_HOME, WATCHES_PAGES } kind;
 	/* After its end: what dfs_watch_obtain() gets until this time continues it. */
 	uint64_t until_ns;
+	uint64_t lease_ns; /* after its end: when the lease would have ended without a renewal */
 	/* After its end: another client is about to change the entry, or one in its directory. */
 	bool is_entry_changing;
 	/* The host sets this while it knows of exclusive pages, for which only the page delegation
@@ -110,8 +111,9 @@ bool dfs_watch_obtain(dfs_obj_t *obj, const struct dfs_watch *watch, bool in_rec
 bool dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages);
 bool dfs_watch_is_current(dfs_obj_t *obj, const struct dfs_watch *watch);
 void dfs_watch_end(dfs_t *dfs, struct dfs_watch *watch);
-/* End the watches whose leases have run out before the mount's jobs have noticed. */
-void dfs_watches_expire(dfs_t *dfs);
+/* End the watches whose leases have run out before the mount's jobs have noticed. Returns the
+ * next time at which one may, or UINT64_MAX. */
+uint64_t dfs_watches_expire(dfs_t *dfs);
 /* A write or an append of this mount to an array returns before other mounts have dropped their
  * pages. The host has to tell them before it answers, if the first of these says so. */
 bool dfs_obj_must_tell(const dfs_obj_t *obj);

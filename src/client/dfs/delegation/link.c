@@ -181,6 +181,7 @@ link_renew(struct link *l, bool waits, uint32_t map_ver, struct narrowed *narrow
 	/* The target renews no home that it has recalled. */
 	if (rc == 0 && (rep.flags & DELEG_GRANTED) != 0 && narrowed->homes.nr == 0)
 		l->until_ns = report_limit(r, map_ver, sent_ns + LEASE_NS);
+	l->lease_ns = max(l->lease_ns, l->until_ns);
 	losses_leave(l, sent_ns, map_ver, rc);
 	links_follow_map(r);
 	delegs_unlock(r);

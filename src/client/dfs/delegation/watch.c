@@ -276,6 +276,17 @@ watched_files(const struct cached *c)
 	return files;
 }
 
+static uint64_t
+lease_end(const struct cached *c)
+{
+	uint64_t end_ns = list_empty(&c->target_leases) ? 0 : UINT64_MAX;
+	const struct list *pos;
+
+	list_for_each (pos, &c->target_leases)
+		end_ns = min(end_ns, list_entry(pos, struct target_lease, of_cached)->link->lease_ns);
+	return max(max(end_ns, c->until_ns), 1);
+}
+
 void
 watches_end(struct delegs *r, struct cached *c, struct recalled_files files, uint64_t until_ns)
 {
@@ -288,6 +299,7 @@ watches_end(struct delegs *r, struct cached *c, struct recalled_files files, uin
 			continue;
 		list_del(&watch->link);
 		watch->until_ns = until_ns;
+		watch->lease_ns = lease_end(c);
 		watch->is_entry_changing = watch->kind == WATCHES_ENTRY && files.changing != 0;
 		r->ops->watch_ended(r->host, watch,
 				    watch->is_entry_changing ? files.changing == UINT64_MAX
@@ -295,29 +307,37 @@ watches_end(struct delegs *r, struct cached *c, struct recalled_files files, uin
 	}
 }
 
-void
+uint64_t
 dfs_watches_expire(dfs_t *dfs)
 {
 	struct delegs *r = dfs->delegs;
 	const uint64_t now_ns = mono_ns();
+	uint64_t next_ns = UINT64_MAX;
 	struct list *pos, *at;
 
 	if (r == NULL)
-		return;
+		return next_ns;
 	delegs_lock(r);
 	list_for_each (pos, &r->links) {
 		const struct link *l = list_entry(pos, const struct link, link);
 
-		if (now_ns < l->until_ns)
+		if (now_ns < l->until_ns) {
+			next_ns = min(next_ns, l->until_ns);
 			continue;
+		}
 		list_for_each (at, &l->target_leases) {
 			struct cached *c = list_entry(at, struct target_lease, of_link)->cached;
 
-			if (!list_empty(&c->watches) && !deleg_holds(r, c))
+			if (list_empty(&c->watches))
+				continue;
+			if (deleg_holds(r, c))
+				next_ns = min(next_ns, lease_end(c));
+			else
 				watches_end(r, c, (struct recalled_files){.all = UINT64_MAX}, 0);
 		}
 	}
 	delegs_unlock(r);
+	return next_ns;
 }
 
 /* --- changes under a page delegation --- */

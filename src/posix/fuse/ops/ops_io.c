@@ -525,6 +525,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 			size_check_full_read(n, &pio);
 		}
 		pio.waits = false;
+		if (rc == 0 && loads)
+			lapse_note_load(n, off, buf, got);
 		if (rc == 0 && !pio.stale)
 			rc = loads ? load_record(n, &pio, buf, got)
 				   : outdated_pages_drop(n, off, buf, got);

@@ -152,6 +152,8 @@ ahead_read(fuse_req_t req, struct handle *h, struct page_io *read)
 	       !read_may_be_mapped(h);
 	node_unlock(n);
 	good = good && (!read->recorded || parts_record(n, read, &rd));
+	if (good && loads)
+		lapse_note_load(n, read->off, rd.parts[0].iov_base, rd.parts[0].iov_len);
 	if (good)
 		fuse_reply_iov(req, rd.parts, rd.part_nr);
 	dfs_ahead_put(&rd);

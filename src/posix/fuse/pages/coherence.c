@@ -16,8 +16,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "client/dfs/data/changes.h"
-#include "posix/fuse/pages/holes.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/rights.h"
@@ -28,8 +26,6 @@ enum {
 	PROBE_MS = 20,   /* the same for one file, after its watch has ended */
 	FUTILE_MAX = 10, /* such checks of a file that can never have one */
 	LOCKING_S = 60,  /* after a lock, files without pages are tracked for this long */
-	FOLLOWING_S = 5, /* a home refuses delegations for this long after a write */
-	FEW_CHUNKS = 3,  /* their queries cost no more than the size and a new load */
 	CHECK_JOBS_MAX = 1024,
 	AT_ONCE = 16,
 };
@@ -70,12 +66,12 @@ struct coherence {
 	_Atomic bool synced;         /* a program has called fsync() since its pages were dropped */
 	_Atomic bool contended;      /* another node has changed the small file under its pages */
 	_Atomic uint64_t changed_ns; /* the data of a small file is good only if it is newer */
-	_Atomic uint64_t appended_ns; /* when a read() last found it longer */
 	/* Under the lock of the mount's mappings: */
 	_Atomic enum coherence_state state; /* only state_move() changes it */
 	struct list of_unchecked, of_writable;
 	_Atomic uint32_t doubt_nr;
 	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
+	uint64_t lapse_ns; /* when the lease of its last watch ends; 0: that is dealt with */
 	_Atomic uint32_t futile_nr;
 	/* Under the node's lock: */
 	bool covering;                  /* the first load is getting the watch */
@@ -146,12 +142,6 @@ mapping_watch(const struct opened *o)
 }
 
 void
-mapping_note_longer(struct node *n)
-{
-	coherence_of(n->opened)->appended_ns = request_began_ns();
-}
-
-void
 mapping_note_change(struct node *n)
 {
 	coherence_of(n->opened)->changed_ns = dfuse_now_ns();
@@ -194,6 +184,12 @@ is_covered(const struct coherence *m)
 	return state == TOLD || state == VOUCHED_FOR;
 }
 
+bool
+mapping_is_covered(const struct opened *o)
+{
+	return is_covered(coherence_of(o));
+}
+
 /* The caller has the lock of the mount's mappings. The state decides which list the file is in. */
 static void
 state_move(struct mappings *all, struct coherence *m, enum coherence_event event)
@@ -202,6 +198,8 @@ state_move(struct mappings *all, struct coherence *m, enum coherence_event event
 
 	m->doubt_nr += event == DOUBT_ARISES;
 	m->state = state;
+	if (state != UNCHECKED)
+		m->lapse_ns = 0;
 	list_del(&m->of_unchecked);
 	if (state == UNCHECKED)
 		list_push_back(&all->unchecked, &m->of_unchecked);
@@ -311,75 +309,6 @@ mapping_distrust_locked(struct node *n)
 }
 
 /* --- loads --- */
-
-/* Let pages that are loaded from now on outlast the lack of a delegation. The generation that this
- * gives is no real one, so it stays the same only if the version does. */
-static bool
-version_fix(struct node *n, struct dfs_known *known)
-{
-	if ((known->e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 ||
-	    dfs_version_fix(n->obj, &known->version) != 0)
-		return false;
-	known->generation = known->version | 1ULL << 63;
-	return true;
-}
-
-/* Does a reader follow a long file that another node appends to? A version would cost each of
- * its reads a query in every group, where the size needs only two. */
-static bool
-is_following(const struct node *n, const struct dfs_known *known)
-{
-	return dfuse_now_ns() < coherence_of(n->opened)->appended_ns + FOLLOWING_S * SECOND_NS &&
-	       n->size.newest / FEW_CHUNKS > known->e.chunk_size;
-}
-
-/* A change on this node ends no watch, so no check has noted the new version of a small file. That
- * version also vouches for the kernel's size, which therefore has to be right already. */
-static bool
-is_new_small_version(struct node *n, const struct dfs_known *known)
-{
-	bool is_new;
-
-	node_lock(n);
-	is_new = (known->e.flags & E_DELAYED) == 0 && !pages_are_good_locked(n) &&
-		 n->size.least == known->e.body_len && n->size.newest == known->e.body_len;
-	node_unlock(n);
-	return is_new;
-}
-
-/* All pages that follow the first are at least of its version. A real generation would also vouch
- * for the kernel's size, so that waits for the next check. */
-void
-mapping_load_begin(struct handle *h)
-{
-	struct node *n = h->node;
-	struct dfs_known known;
-	uint64_t generation;
-
-	node_lock(n);
-	if (!n->paged)
-		holes_forget_locked(n);
-	node_unlock(n);
-	if (n->paged || !others_may_write(n->vol))
-		return;
-	generation = pages_generation(n, true);
-	dfs_obj_known(n->obj, &known);
-	if ((known.e.flags & E_SMALL) != 0) {
-		if (!is_new_small_version(n, &known))
-			return;
-	} else if ((generation != 0 ? generation == n->generation : is_following(n, &known)) ||
-		   !version_fix(n, &known)) {
-		return;
-	}
-	node_lock(n);
-	if (!n->paged) {
-		n->generation = known.generation;
-		n->version = known.version;
-		n->data_ns = dfuse_now_ns();
-		node_outdated_locked(n);
-	}
-	node_unlock(n);
-}
 
 /* The file may have grown, or have left its entry, while the node had no watch. */
 static void
@@ -504,44 +433,10 @@ mapping_synced(struct node *n)
 	return m->filled ? pages_discard(n) : 0;
 }
 
-static bool
-may_drop(const struct opened *o)
+bool
+mapping_may_drop(const struct opened *o)
 {
 	return o->mapper_nr == 0 || coherence_of(o)->synced;
-}
-
-/* Compare the pages with the file. Returns whether they are current afterwards. Pages without
- * a generation go too, because their version can miss a write (pages.c). */
-static bool
-pages_compare(struct node *n, bool for_lock, bool is_watched)
-{
-	const uint64_t asked_ns = dfuse_now_ns();
-	struct file_state state;
-	bool changed, good;
-
-	if (dfs_ostat(n->vol->dfs, n->obj, &(struct stat){0}) != 0)
-		return for_lock && pages_discard(n) == 0;
-	state = file_state_known(n, asked_ns);
-	node_lock(n);
-	changed = n->data_ns == 0 || n->version != state.known.version;
-	good = pages_are_good_locked(n);
-	node_unlock(n);
-	if (!for_lock && !is_watched && n->opened->mapper_nr > 0 && !good) {
-		if (may_drop(n->opened))
-			pages_discard(n);
-		return false;
-	}
-	if (!others_may_write(n->vol)) {
-		if ((changed || for_lock) && !pages_still_good(n))
-			pages_evict(n, 0, 0);
-		if (!for_lock)
-			return true;
-	}
-	/* A program may load the next pages before these have gone. */
-	if (!good && !for_lock && state.known.generation == 0 && !is_following(n, &state.known) &&
-	    !version_fix(n, &state.known) && !changed)
-		return false;
-	return pages_refresh(n, &state, FOR_MAPPING) == 0;
 }
 
 /* The watch comes first, so that no change can fall between the comparison and the watch. */
@@ -565,7 +460,7 @@ check(struct node *n, bool for_lock)
 	current =
 	    !is_tracked(m) || (watched && is_vouched_for_locked(n)) || dfs_is_delaying(n->obj);
 	node_unlock(n);
-	if (!current && (for_lock || watched || may_drop(n->opened)))
+	if (!current && (for_lock || watched || mapping_may_drop(n->opened)))
 		current = pages_compare(n, for_lock, watched);
 	node_lock(n);
 	mapping_track_locked(n, false);
@@ -745,7 +640,7 @@ ending_run(void *arg)
 	if (is_open && e.is_entry_changing && e.is_changing && e.until_ns == 0)
 		coherence_of(n->opened)->contended = true;
 	if (is_open && !watch_continue(n, e.until_ns) &&
-	    (e.is_entry_changing || (e.is_changing && may_drop(n->opened))))
+	    (e.is_entry_changing || (e.is_changing && mapping_may_drop(n->opened))))
 		pages_discard(n);
 	all = mappings_lock(n);
 	all->drop_nr -= is_awaited(&e);
@@ -789,11 +684,16 @@ void
 mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 {
 	struct coherence *m = container_of(watch, struct coherence, watch);
+	struct mappings *all;
 
 	ending_start(m, (struct ending){.node = m->node,
 					.until_ns = is_covered(m) ? watch->until_ns : 0,
 					.is_entry_changing = watch->is_entry_changing,
 					.is_changing = is_changing});
+	all = mappings_lock(m->node);
+	if (m->state == UNCHECKED && m->filled && m->lapse_ns == 0)
+		m->lapse_ns = watch->lease_ns;
+	mappings_unlock(all);
 }
 
 void
@@ -832,6 +732,37 @@ mappings_recalls_await(struct dfuse *d)
 }
 
 /* --- all files --- */
+
+uint64_t
+mappings_lapse(struct dfuse *d)
+{
+	uint64_t next_ns = UINT64_MAX, now_ns;
+	uint32_t job_nr = 0;
+	struct list *pos;
+
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;) {
+		const uint64_t end_ns = dfs_watches_expire(vol->dfs);
+
+		next_ns = MIN(next_ns, end_ns);
+	}
+	now_ns = dfuse_now_ns();
+	pthread_mutex_lock(&d->mappings->lock);
+	list_for_each (pos, &d->mappings->unchecked) {
+		struct coherence *m = list_entry(pos, struct coherence, of_unchecked);
+
+		if (m->lapse_ns == 0 || d->leaving != LEAVING_NOT)
+			continue;
+		if (now_ns < m->lapse_ns || job_nr == CHECK_JOBS_MAX) {
+			next_ns = MIN(next_ns, MAX(m->lapse_ns, now_ns + PROBE_MS * MS_NS));
+		} else if (job_start(lapse_run, m->node) == 0) {
+			node_ref(m->node);
+			m->lapse_ns = 0;
+			job_nr++;
+		}
+	}
+	mappings_unlock(d->mappings);
+	return next_ns;
+}
 
 void
 mappings_check_due(struct dfuse *d)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "client/lib/delegation.h"
+#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/serve/serve.h"
 
@@ -170,11 +171,13 @@ flush_begin(struct flushing *f, struct node *n)
 }
 
 static int
-flush_end(const struct flushed *file)
+flush_end(const struct flushed *file, bool for_unlock)
 {
 	struct node *n = file->node;
-	int rc = (file->reached ? 0 : pages_evict(n, 0, 0)) ?: writeback_tells_await(n);
+	int rc = file->reached ? 0 : ENOENT;
 
+	if (for_unlock)
+		rc = (file->reached ? 0 : pages_evict(n, 0, 0)) ?: writeback_tells_await(n);
 	node_lock(n);
 	flushes_of(n->opened)->nr--;
 	if (rc == 0 && flushes_of(n->opened)->page_error_nr != file->error_nr)
@@ -186,7 +189,7 @@ flush_end(const struct flushed *file)
 
 /* It takes the references and the memory of the set. */
 static int
-set_flush(struct dfuse *d, struct node_set set)
+set_flush(struct dfuse *d, struct node_set set, bool for_unlock)
 {
 	struct flushing *f;
 	size_t bytes;
@@ -211,7 +214,7 @@ set_flush(struct dfuse *d, struct node_set set)
 		rc = EIO;
 	}
 	for (size_t i = 0; i < f->nr; i++)
-		rc = flush_end(&f->v[i]) ?: rc;
+		rc = flush_end(&f->v[i], for_unlock) ?: rc;
 	free(f);
 	return rc;
 }
@@ -222,14 +225,38 @@ mappings_flush(struct dfuse *d, const struct node *except)
 	struct node_set set = {0};
 
 	mappings_collect_writable(d, except, &set);
-	return set_flush(d, set);
+	return set_flush(d, set, true);
 }
 
+static _Atomic uint32_t write_back_nr; /* calls of the next function */
+
 int
-mapping_flush(struct node *n)
+mapping_write_back(struct node *n)
 {
 	struct node_set set = {0};
+	int rc;
 
 	node_set_add(&set, n);
-	return set_flush(n->vol->d, set);
+	write_back_nr++;
+	rc = set_flush(n->vol->d, set, false);
+	write_back_nr--;
+	writebacks_await(n->vol->d);
+	return rc;
+}
+
+/* The servers may be away, and a new time would make the kernel drop all pages. It ignores the
+ * answer after a notification, and checks the permissions that it has. */
+bool
+flush_getattr(fuse_req_t req, struct node *n)
+{
+	struct stat st;
+
+	if (write_back_nr == 0 || !request_is_own())
+		return false;
+	node_stat_known(n, &st);
+	if (S_ISREG(st.st_mode))
+		st.st_size = (off_t)n->size.newest;
+	node_attrs_drop(n);
+	fuse_reply_attr(req, &st, 0);
+	return true;
 }

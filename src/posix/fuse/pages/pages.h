@@ -298,6 +298,8 @@ bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint
 int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
 /* The same, but wait for all that are not being loaded. */
 int pages_store_and_drop(struct node *n, struct deleg_range range);
+/* Like the first, but wait for no load, because the servers may be away. It is repeated. */
+int pages_drop_loaded(struct node *n, struct deleg_range range);
 /* Let mappings reach the present end of the file. in_load: the running request has locked pages. */
 void size_follow(struct node *n, bool in_load);
 /* The same for an extension right after a truncation of this node. */
@@ -326,6 +328,23 @@ void exclusive_suspect_locked(struct node *n, uint64_t number);
 /* Store and drop the pages that another node is taking. Returns whether one was dirty. */
 bool exclusive_give_up(struct node *n, struct deleg_range range);
 
+/* --- version.c --- */
+
+/* Record that the check before a read() has found the file longer. */
+void mapping_note_longer(struct node *n);
+/* Call before a load. */
+void mapping_load_begin(struct handle *h);
+/* Compare the pages with the file. Returns whether they are current afterwards. */
+bool pages_compare(struct node *n, bool for_lock, bool is_watched);
+
+/* --- lapse.c --- */
+
+/* Call before written_back_ns is set. */
+void lapse_note_writeback_locked(struct opened *o, struct deleg_range range);
+void lapse_note_load(struct node *n, off_t off, const char *data, size_t len);
+/* A job: drop the clean pages of a node whose lease has run out. It takes a reference. */
+void lapse_run(void *node);
+
 /* --- coherence.c --- */
 
 /* Set dfuse.mappings, for free(). */
@@ -333,19 +352,20 @@ int mappings_init(struct dfuse *d);
 /* May the kernel have valid pages of the file, or dirty ones? */
 bool mapping_has_pages(const struct opened *o);
 bool mapping_is_writable(const struct opened *o);
+/* Has a watch seen every change since the pages were right? */
+bool mapping_is_covered(const struct opened *o);
+/* May a check without a lock drop all pages? */
+bool mapping_may_drop(const struct opened *o);
 struct dfs_watch *mapping_watch(const struct opened *o);
 /* Record that the kernel is getting its first pages. */
 void mapping_fill_locked(struct node *n);
 /* Record that the pages may differ from the file. */
 void mapping_distrust_locked(struct node *n);
-/* Record that the check before a read() has found the file longer. */
-void mapping_note_longer(struct node *n);
 /* Record that the data that dfuse has fetched so far may be old. The second returns when that or a
  * lock has last happened. */
 void mapping_note_change(struct node *n);
 uint64_t mapping_changed_ns(const struct node *n);
-/* Call before a load, and the second before each of its attempts. */
-void mapping_load_begin(struct handle *h);
+/* Call before each attempt of a load. */
 void mapping_cover(struct node *n, struct page_io *load);
 /* Call before the answer to an open, whose handle can use the pages of earlier ones. */
 void mapping_open(struct node *n);
@@ -368,6 +388,8 @@ void mapping_moved(struct node *n);
 void mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing);
 /* Wait until no page depends on a recalled delegation, or its lease has ended. */
 void mappings_recalls_await(struct dfuse *d);
+/* Start lapse_run() for the files whose leases have ended. Returns when the next one may. */
+uint64_t mappings_lapse(struct dfuse *d);
 /* Start the checks of the files that no delegation vouches for. Call every second. */
 void mappings_check_due(struct dfuse *d);
 /* Add the files that may have dirty pages. */
@@ -379,8 +401,11 @@ void mappings_refresh(struct node *n);
 
 /* Store the changes in all mappings of the mount, except those of one file, which may be NULL. */
 int mappings_flush(struct dfuse *d, const struct node *except);
-/* The same for one open file. */
-int mapping_flush(struct node *n);
+/* Only let dfuse see the dirty pages of an open file, and drop none. ENOENT: it cannot reach the
+ * file. */
+int mapping_write_back(struct node *n);
+/* Answer a request for attributes if that has caused it. */
+bool flush_getattr(fuse_req_t req, struct node *n);
 /* Record that a writeback has failed. */
 void flush_note_error(struct node *n, int rc, bool fails_unlock);
 /* Call before the answer to a close() of the handle, and before its end. */

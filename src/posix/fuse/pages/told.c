@@ -56,10 +56,17 @@ replacement_await(struct dfuse *d)
 
 /* --- pages --- */
 
+/* The requests whose locked pages count as dropped. */
+enum skipped : uint8_t {
+	SKIPS_WAITING, /* all that may be waiting for another node */
+	SKIPS_WAITING_LOADS,
+	SKIPS_ALL_LOADS, /* and the waiting ones */
+};
+
 struct page_range {
 	struct node *node;
 	uint64_t off, end;
-	bool awaits_writes;
+	enum skipped skipped;
 };
 
 /* Return the request that holds the lowest pages of the range, and those in *ret_held. A write
@@ -77,13 +84,14 @@ holder_find_locked(const struct page_range *range, struct page_range *ret_held)
 		const uint64_t last = (end - 1) / page_bytes * page_bytes;
 		const bool is_partial = end % page_bytes != 0 || (uint64_t)pio->off > last;
 		const uint64_t off = pio->kind == PAGE_IO_CACHED ? last : (uint64_t)pio->off;
-		const bool holds = pio->kind == PAGE_IO_CACHED
-				       ? is_partial
-				       : pio->waits && pio->kind != PAGE_IO_DIRECT;
+		const bool waits =
+		    pio->waits || (pio->kind == PAGE_IO_LOAD && range->skipped == SKIPS_ALL_LOADS);
+		const bool holds =
+		    pio->kind == PAGE_IO_CACHED ? is_partial : waits && pio->kind != PAGE_IO_DIRECT;
 		const struct page_range held = {range->node, MAX(off, range->off),
 						MIN(roundup(end, page_bytes), range->end)};
 
-		if (holds && (pio->kind == PAGE_IO_LOAD || !range->awaits_writes) &&
+		if (holds && (pio->kind == PAGE_IO_LOAD || range->skipped != SKIPS_WAITING_LOADS) &&
 		    held.off < held.end && (found == NULL || held.off < ret_held->off)) {
 			found = pio;
 			*ret_held = held;
@@ -113,11 +121,11 @@ piece_drop(struct page_range *piece)
 }
 
 static int
-range_drop(struct node *n, uint64_t off, uint64_t end, bool awaits_writes)
+range_drop(struct node *n, uint64_t off, uint64_t end, enum skipped skipped)
 {
 	const uint64_t page_bytes = getpagesize(), last = INT64_MAX / page_bytes * page_bytes;
 	struct page_range left = {n, off - off % page_bytes, roundup(MIN(end, last), page_bytes),
-				  awaits_writes};
+				  skipped};
 	int rc = 0;
 
 	while (rc == 0 && left.off < left.end) {
@@ -155,13 +163,19 @@ range_drop(struct node *n, uint64_t off, uint64_t end, bool awaits_writes)
 int
 pages_drop_range(struct node *n, uint64_t off, uint64_t end)
 {
-	return range_drop(n, off, end, false);
+	return range_drop(n, off, end, SKIPS_WAITING);
 }
 
 int
 pages_store_and_drop(struct node *n, struct deleg_range range)
 {
-	return range_drop(n, range.off, range.end, true);
+	return range_drop(n, range.off, range.end, SKIPS_WAITING_LOADS);
+}
+
+int
+pages_drop_loaded(struct node *n, struct deleg_range range)
+{
+	return range_drop(n, range.off, range.end, SKIPS_ALL_LOADS);
 }
 
 /* --- the size --- */
@@ -309,11 +323,9 @@ unstored_discard(void *arg)
 	struct opened *o = n->opened;
 	struct told *told = told_of(o);
 
-	if (mapping_flush(n) == 0) {
-		writebacks_await(n->vol->d);
-		if (recent_writes(o)->written_back_ns == 0 && told->nr >= IDLE_TOLD_NR)
-			pages_discard(n);
-	}
+	if (mapping_write_back(n) == 0 && recent_writes(o)->written_back_ns == 0 &&
+	    told->nr >= IDLE_TOLD_NR)
+		pages_discard(n);
 	node_close(n);
 }
 
