@@ -116,7 +116,12 @@ enum pages_event {
 	PAGES_STORED, /* written back from a mapping, which makes them exclusive */
 	PAGES_TAKEN,
 	PAGES_EVENT_NR,
+	/* Only as a tag, from level 11 on: PAGES_WRITTEN, and a program has written every byte. The
+	 * holders get PAGES_END_EXACT in the end of the range. */
+	PAGES_REPLACED = PAGES_EVENT_NR,
 };
+
+#define PAGES_END_EXACT (1ull << 63) /* it means nothing in UINT64_MAX */
 
 /* Bytes of a file. It is empty unless off is below end. */
 struct deleg_range {

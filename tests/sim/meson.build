@@ -287,7 +287,7 @@ sim_dfuse_lib = static_library('sim_dfuse', dfuse_cold_files, dfuse_warm_files, 
   'scenarios/mount/memory.c', '../../src/base/os/cgroup.c', objects: libduns.extract_all_objects(recursive: false),
   c_args: sim_dfuse_args, include_directories: inc, dependencies: [fuse3_dep, proto_headers_dep])
 test_sim_pages = executable('test_sim_pages', 'scenarios/mount/test_pages.c', 'scenarios/mount/site.c', 'scenarios/mount/steps.c',
-  'scenarios/mount/calls.c', 'scenarios/mount/mappings.c', 'scenarios/mount/passed.c', 'scenarios/mount/shrinking.c', 'scenarios/mount/writebacks.c',
+  'scenarios/mount/calls.c', 'scenarios/mount/lapses.c', 'scenarios/mount/mappings.c', 'scenarios/mount/passed.c', 'scenarios/mount/shrinking.c', 'scenarios/mount/writebacks.c',
   link_with: [sim_dfuse_lib, sim_dfs_lib], dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep, fuse3_dep])
 test('sim_pages', test_sim_pages, env: [unperturbed, 'SIM_RUNS=12'], suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pages_many', test_sim_pages, args: ['search_shared_pages', 'search_sizes'], env: long_run + {'SIM_RUNS': '1200'},

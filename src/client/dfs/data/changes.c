@@ -14,6 +14,7 @@
 #include "client/dfs/core/series.h"
 #include "client/dfs/data/data.h"
 #include "client/dfs/delegation/host.h"
+#include "client/dfs/inode/opens.h"
 
 enum { RUNS_FEW = 16, RUNS_MAX = 256, CONFLICTS_MAX = 1024 };
 
@@ -39,10 +40,9 @@ array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 	series_reached(obj->inode, c->off + c->len);
 	der = c->original != NULL ? dc_array_merge(oh, c->data, c->original, c->off, c->len)
 				  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since);
-	rc = array_written(
-	    obj->dfs, obj->inode, oh,
-	    &(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &(daos_range_t){c->off, c->len}},
-	    der == -DER_AGAIN ? 0 : daos_der2errno(der));
+	rc = array_changed(obj->dfs, obj->inode, oh, der == -DER_AGAIN ? 0 : daos_der2errno(der));
+	if (obj->dfs->delegs == NULL) /* as in array_written() */
+		rc = write_tell(obj->dfs, obj->inode, c->off, c->off + c->len, rc);
 	return rc == ESTALE || (rc == 0 && der != 0) ? EAGAIN : rc;
 }
 
@@ -57,6 +57,22 @@ dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t 
 	    (inode_entry(obj->inode).flags & E_HANDED_OUT) != 0)
 		return EAGAIN;
 	return array_write(obj, &(struct changes){.data = data, .off = off, .len = len}, since);
+}
+
+/* The read leaves the target's clock above `now`. A condition fails also where the servers cannot
+ * check it, which the second attempt rules out. */
+bool
+dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since)
+{
+	const daos_epoch_t now = dc_epoch_seen();
+	daos_size_t got;
+	uint8_t byte;
+	const struct changes same = {.data = &byte, .off = off, .len = 1};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){&byte, 1, 1}};
+
+	if (dfs_read(obj->dfs, obj, &sgl, off, &got, NULL) != 0 || got == 0)
+		return false;
+	return array_write(obj, &same, since) == EAGAIN && array_write(obj, &same, now) == 0;
 }
 
 /* Find the next run from *at on, and leave *at behind it. Returns its length. */

@@ -15,6 +15,9 @@ int dfs_version_fix(dfs_obj_t *obj, uint64_t *ret_version);
  * EAGAIN: another client may have changed the range. Parts that it has not may be written. */
 int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
 		      uint64_t generation);
+/* Has a client written this byte after dc_epoch_seen() had that value? False also if that cannot be
+ * found out. It writes the byte again, with the value that it has. */
+bool dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since);
 /* Change only the bytes of data that differ from the original. EAGAIN: they are scattered, and
  * other clients keep writing between them. */
 int dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,

@@ -257,7 +257,7 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len, bo
 		    dfs, inode, oh,
 		    daos_der2errno(shortens ? dc_array_punch_end(oh, rg)
 					    : daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
-	rc = write_tell(dfs, inode, offset, offset + min(len, UINT64_MAX - offset), rc);
+	rc = write_tell_exact(dfs, inode, offset, offset + min(len, UINT64_MAX - offset), rc);
 	if (rc == 0)
 		rc = touch(dfs, inode, NULL);
 	/* If a server's clock is ahead, the file shows the epoch of the punch and not that time. */

@@ -114,7 +114,7 @@ array_written(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, const daos_
 		off = min(off, rg->rg_idx);
 		end = max(end, rg->rg_idx + rg->rg_len);
 	}
-	return write_tell(dfs, inode, off, end, rc);
+	return (iod->arr_nr == 1 ? write_tell_exact : write_tell)(dfs, inode, off, end, rc);
 }
 
 /* Returns a DER code. */

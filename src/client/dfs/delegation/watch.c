@@ -358,9 +358,12 @@ following_run(void *arg)
 	struct cached *c = f.cached;
 	struct dc_deleg_call call = home_call(r->dfs, c->file, DELEG_HEARD);
 	const bool is_take = f.number % PAGES_EVENT_NR == PAGES_TAKEN;
+	const bool is_exact = f.range.end >= PAGES_END_EXACT && f.range.end != UINT64_MAX &&
+			      dc_cont_has_feature(r->dfs->coh, FEAT_LEVEL_11);
+	const struct deleg_range range = {f.range.off, f.range.end - (is_exact ? PAGES_END_EXACT : 0)};
 
 	free(arg);
-	if (r->ops->pages_changed(r->host, c->file, f.range, f.number))
+	if (r->ops->pages_changed(r->host, c->file, range, f.number, is_exact))
 		call.tag = PAGES_STORED;
 	delegs_lock(r);
 	c->told_nr -= !is_take;

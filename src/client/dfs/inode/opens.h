@@ -79,6 +79,8 @@ int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* After write_end(): wait until other mounts have dropped their pages of these bytes, and know the
  * size. Returns the result of the change, which has been rc so far. */
 int write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc);
+/* The same if the caller has given every byte of the range its value. */
+int write_tell_exact(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc);
 /* write_begin() that leaves nearly the whole lease, and gets its end. */
 int write_refresh(dfs_t *dfs, struct dfs_inode *inode, uint64_t *ret_until_ns);
 /* write_begin() for a change of the inode alone, for which other mounts keep their pages. */

@@ -6,9 +6,11 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "client/cont/adopt.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/orphan.h"
+#include "proto/feature.h"
 
 enum {
 	FRESH_NS = DELEG_WRITE_MS * 100000ULL,
@@ -134,8 +136,10 @@ tell(dfs_t *dfs, struct dfs_inode *inode, enum pages_event event, struct deleg_r
 	const uint64_t sent_ns = mono_ns();
 	int der;
 
-	if ((!o->paged && event == PAGES_WRITTEN) || range.off >= range.end)
+	if ((!o->paged && event != PAGES_STORED) || range.off >= range.end)
 		return 0;
+	if (event == PAGES_REPLACED && !dc_cont_has_feature(dfs->coh, FEAT_LEVEL_11))
+		event = PAGES_WRITTEN;
 	call.tag = event;
 	call.grant = range.off;
 	call.files = range.end;
@@ -155,6 +159,13 @@ write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int 
 			    : 0;
 
 	return rc ?: rc2;
+}
+
+int
+write_tell_exact(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc)
+{
+	return rc == 0 ? tell(dfs, inode, PAGES_REPLACED, (struct deleg_range){off, end})
+		       : write_tell(dfs, inode, off, end, rc);
 }
 
 bool

@@ -168,6 +168,7 @@ writeback_run(struct handle *h, const char *data, size_t size, off_t off)
 		if (rc == 0 && len > 0)
 			rc = writeback_store(h, data, size, len, off);
 	} while (rc != 0 && pages_readmit(h->node, request_admission()));
+	told_note_seen(h->node, false);
 	return rc;
 }
 

@@ -287,13 +287,19 @@ void writeback_tells_outlast(struct node *n);
 struct followed_write {
 	struct list link;
 	struct deleg_range range;
+	bool is_exact; /* a program has written every byte */
+	/* The node has read and stored nothing of the file that is newer than this. */
+	uint64_t seen_epoch;
 };
 
 const struct list *followed_writes_locked(const struct opened *o);
+/* Record that the node has read data of the file, or has stored a page. Call before the answer. */
+void told_note_seen(struct node *n, bool is_read);
 /* Record that the node is using its pages. */
 void told_note_load(struct opened *o);
 /* This is dfs_host.pages_changed. */
-bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number);
+bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number,
+ bool is_exact);
 /* Drop the pages of a range, but wait for none whose lock another node may be holding up. */
 int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
 /* The same, but wait for all that are not being loaded. */

@@ -71,7 +71,7 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 	else
 		rc = drops ? pages_drop_range(n, first, last) : 0;
 	return rc == 0 && tells
-		   ? dfs_obj_tell(n->obj, PAGES_WRITTEN, (struct deleg_range){at, at + write->size})
+		   ? dfs_obj_tell(n->obj, PAGES_REPLACED, (struct deleg_range){at, at + write->size})
 		   : rc;
 }
 

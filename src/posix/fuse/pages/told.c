@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "client/array/merge.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/serve/serve.h"
@@ -25,6 +26,7 @@ enum {
 struct told {
 	_Atomic uint32_t nr;         /* changes of other nodes since the last load */
 	struct list followed;        /* struct followed_write */
+	uint64_t seen_epoch;         /* for the next of them */
 	uint64_t grown_to, grown_ns; /* the size after another node's change, and when asked */
 	bool growing;                /* a job gives that to the kernel */
 };
@@ -359,16 +361,32 @@ followed_writes_locked(const struct opened *o)
 	return &told_of(o)->followed;
 }
 
-static void
-change_follow(struct node *n, struct deleg_range range, enum pages_event event, bool is_elsewhere)
+/* The writebacks that a write causes show nothing of it to a program. */
+void
+told_note_seen(struct node *n, bool is_read)
 {
-	struct followed_write write = {.range = range};
+	struct told *told = told_of(n->opened);
+	struct list *pos;
+
+	node_lock(n);
+	told->seen_epoch = dc_epoch_seen();
+	if (is_read)
+		list_for_each (pos, &told->followed)
+			list_entry(pos, struct followed_write, link)->seen_epoch = told->seen_epoch;
+	node_unlock(n);
+}
+
+static void
+change_follow(struct node *n, struct followed_write write, enum pages_event event, bool is_elsewhere)
+{
+	const struct deleg_range range = write.range;
 
 	mapping_note_change(n);
 	if (!mapping_has_pages(n->opened))
 		return;
 	list_init(&write.link);
 	node_lock(n);
+	write.seen_epoch = told_of(n->opened)->seen_epoch;
 	if (event == PAGES_WRITTEN)
 		list_push_back(&told_of(n->opened)->followed, &write.link);
 	node_unlock(n);
@@ -385,7 +403,8 @@ change_follow(struct node *n, struct deleg_range range, enum pages_event event, 
 }
 
 bool
-pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number)
+pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number,
+ bool is_exact)
 {
 	const enum pages_event event = number % PAGES_EVENT_NR;
 	struct node *n = node_by_oid(vol, file);
@@ -398,7 +417,7 @@ pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t 
 
 		exclusive_hear(n, range, number);
 		if (event != PAGES_TAKEN)
-			change_follow(n, range, event, is_elsewhere);
+			change_follow(n, (struct followed_write){.range = range, .is_exact = is_exact}, event, is_elsewhere);
 		else
 			was_dirty = exclusive_give_up(n, range);
 		node_close(n);

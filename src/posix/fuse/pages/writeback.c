@@ -102,6 +102,7 @@ load_record(struct node *n, const struct page_io *load, const char *data, size_t
 {
 	if (!load->recorded)
 		return 0;
+	told_note_seen(n, true);
 	page_io_loaded(n, load, data, len);
 	return originals_put(n, load->off, load->size, data, len, load->generation);
 }
@@ -147,6 +148,7 @@ outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len)
 	node_unlock(n);
 	if (!is_mapped)
 		return 0;
+	told_note_seen(n, true);
 	generation = (uint32_t)pages_generation(n, false);
 	for (size_t done = 0, part; done < len; done += part) {
 		const uint64_t at = off + done;
@@ -291,6 +293,53 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 	node_unlock(n);
 }
 
+/* Get the part of the writeback that the idx-th exact write has replaced, and its epoch. */
+static bool
+exact_write_get(const struct writeback *w, size_t len, uint32_t idx, struct followed_write *ret_write)
+{
+	const struct deleg_range own = {w->off, w->off + len};
+	struct node *n = w->handle->node;
+	const struct list *pos;
+	bool is_found = false;
+
+	node_lock(n);
+	list_for_each (pos, followed_writes_locked(n->opened)) {
+		const struct followed_write *write = list_entry(pos, const struct followed_write, link);
+
+		if (!write->is_exact || !deleg_ranges_meet(write->range, own) || idx-- != 0)
+			continue;
+		ret_write->range = (struct deleg_range){MAX(write->range.off, own.off), MIN(write->range.end, own.end)};
+		ret_write->seen_epoch = write->seen_epoch;
+		is_found = write->seen_epoch != 0 && n->opened->bypass.library_nr == 0;
+		break;
+	}
+	node_unlock(n);
+	return is_found;
+}
+
+/* The bytes cannot tell whether a page has shown a write that has left them as they were, or
+ * whether another page has shown a long one. The servers know whether it is newer than all that
+ * this node has read. */
+static void
+unseen_writes_prefer(struct writeback *w, size_t len)
+{
+	struct followed_write write;
+
+	for (uint32_t idx = 0; exact_write_get(w, len, idx, &write); idx++) {
+		const size_t end = write.range.end - w->off;
+		size_t first = write.range.off - w->off;
+
+		while (first < end && w->pages[first] == w->originals[first])
+			first++;
+		if (first == end)
+			continue;
+		if (dfs_is_written_since(w->handle->obj, w->off + first, write.seen_epoch))
+			memcpy(w->originals + first, w->pages + first, end - first);
+		else
+			told_note_seen(w->handle->node, true);
+	}
+}
+
 static bool
 may_lack_write(const struct node *n, off_t off, size_t len)
 {
@@ -308,14 +357,16 @@ changes_store(struct writeback *w, size_t len, bool *known)
 	int rc = stored_read(w->handle, w->off, w->bytes, &w->stored);
 
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
-		const size_t end = MIN(len, skip + page_bytes);
-		const bool has_original = original_get(w, skip);
-
-		if (has_original)
-			overwritten_forget(w, skip, end);
-		known[skip / page_bytes] = has_original && !is_ambiguous(w, skip, end);
+		known[skip / page_bytes] = original_get(w, skip);
 		if (known[skip / page_bytes])
+			overwritten_forget(w, skip, MIN(len, skip + page_bytes));
+	}
+	if (rc == 0)
+		unseen_writes_prefer(w, len);
+	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
+		if (known[skip / page_bytes] && !is_ambiguous(w, skip, MIN(len, skip + page_bytes)))
 			continue;
+		known[skip / page_bytes] = false;
 		memcpy(w->originals + skip, w->pages + skip, page_bytes);
 		if (w->conflict_off < 0)
 			w->conflict_off = w->off + (off_t)skip;

@@ -26,6 +26,7 @@ struct tell {
 	uint64_t session;
 	struct deleg_range range;
 	bool has_found_store; /* a take */
+	bool is_exact;        /* a write */
 };
 
 /* How far the holder of a page delegation has followed, and what it has to hear of. */
@@ -91,6 +92,14 @@ is_due(const struct tell *tell, const struct deleg *deleg)
 	return f->heard < tell->number && tell->number <= f->change_due && concerns(tell, deleg);
 }
 
+static uint64_t
+listed_end(const struct tell *tell)
+{
+	if (tell->range.end >= PAGES_END_EXACT)
+		return UINT64_MAX;
+	return tell->range.end | (tell->is_exact ? PAGES_END_EXACT : 0);
+}
+
 void
 pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep)
 {
@@ -109,7 +118,7 @@ pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep
 			return;
 		}
 		rep->recalled_files[rep->recalled.nr] =
-		    (struct recalled_files){tell->range.off, tell->range.end};
+		    (struct recalled_files){tell->range.off, listed_end(tell)};
 		rep->recalled.v[rep->recalled.nr++] = (struct deleg_ref){tell->id, tell->number};
 	}
 }
@@ -203,9 +212,10 @@ static int co_fn
 change_tell(struct call *c, struct deleg_range range)
 {
 	struct record *r = pages_record(c);
+	const bool is_exact = c->m.tag == PAGES_REPLACED;
 	int rc = 0;
 
-	if (range.off >= range.end || c->m.tag > PAGES_STORED)
+	if (range.off >= range.end || (c->m.tag > PAGES_STORED && !is_exact))
 		return -DER_INVAL;
 	if (c->m.tag == PAGES_STORED && r != NULL) {
 		r->exclusive = r->exclusive ?: calloc(1, sizeof(*r->exclusive));
@@ -219,7 +229,7 @@ change_tell(struct call *c, struct deleg_range range)
 	}
 	if (rc != 0 || !pages_are_held(c))
 		return rc;
-	return holders_tell(c, &(struct tell){.event = c->m.tag, .range = range});
+	return holders_tell(c, &(struct tell){.event = is_exact ? PAGES_WRITTEN : c->m.tag, .range = range, .is_exact = is_exact});
 }
 
 /* A holder follows a take apart from the changes, because one of those may wait for its own take.

@@ -255,6 +255,21 @@ site_call(void (*fn)(struct sc *sc))
 		task_sleep(SC_MS);
 }
 
+static bool cuts;
+
+static void
+cut_order(struct sc *sc)
+{
+	host_absent(&site.mounter, CUT_OFF, cuts);
+}
+
+void
+mounter_cut(bool is_cut)
+{
+	cuts = is_cut;
+	site_call(cut_order);
+}
+
 static void
 scene_task(void *arg)
 {

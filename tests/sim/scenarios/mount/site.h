@@ -34,6 +34,8 @@ struct scene {
 		.name = #fn, .run = fn, .file_bytes = SMALL_BYTES                                  \
 	}
 
+extern const struct scene lapse_scenes[];
+
 /* Run the scenes that the arguments name, or all. Twelve seeds in a row cover each release with
  * each sight. Each list ends with an empty scene, and the lists end with NULL. */
 void scenes_run(int argc, char **argv, const struct scene *const *lists);
@@ -58,6 +60,9 @@ void peer_map(void);
 void peer_stall(bool stalls);
 /* The highest end of a change that it has been told of. */
 uint64_t peer_heard_end(void);
+
+/* Cut the mount's node off from the servers, or end that. */
+void mounter_cut(bool is_cut);
 
 /* In a task: run a function of the simulator's harness, and wait for it. */
 struct sc;

@@ -193,6 +193,51 @@ later_write_beats_store(const struct kernel_conf *conf)
 	CHECK(sys_msync(f) == 0 && other_byte(10) == 'w' && mapped_load(f, 10) == 'w');
 }
 
+/* The write leaves the servers' bytes as they were. */
+static void
+same_bytes_beat_store(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0 && mapped_store(f, 11, 's') == 0);
+	other_write(10, filled, 1);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == FILL && mapped_load(f, 10) == FILL);
+	CHECK(other_byte(11) == 's');
+}
+
+static void
+long_write_beats_stores(const struct kernel_conf *conf)
+{
+	static char data[3 * PAGE];
+	struct file *f = mapped(O_RDWR);
+
+	memset(data, FILL, sizeof(data));
+	data[PAGE] = 'w';
+	for (off_t idx = 0; idx < 4; idx++)
+		CHECK(mapped_store(f, idx * PAGE, 's') == 0);
+	other_write(0, data, sizeof(data));
+	CHECK(sys_msync(f) == 0 && other_byte(0) == FILL && other_byte(PAGE) == 'w');
+	CHECK(other_byte(2 * PAGE) == FILL && other_byte(3 * PAGE) == 's');
+}
+
+/* The page is loaded after the write was stored, and before the node hears of it. */
+static void
+store_beats_write_that_it_has_seen(const struct kernel_conf *conf)
+{
+	struct io write = {.off = 20 * PAGE, .data = "w", .len = 1};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	own_task_trap(AT_NOTIFICATION);
+	writer = task_start(other_write_run, &write);
+	dropper = own_task_await();
+	CHECK(mapped_load(f, 20 * PAGE) == 'w' && mapped_store(f, 20 * PAGE, 's') == 0);
+	task_release(dropper);
+	task_join(writer);
+	CHECK(sys_msync(f) == 0 && other_byte(20 * PAGE) == 's');
+}
+
 static void
 writeback_makes_no_file_longer(const struct kernel_conf *conf)
 {
@@ -560,6 +605,9 @@ main(int argc, char **argv)
 	    SCENE(array_is_not_exclusive),
 	    SCENE(writeback_keeps_other_bytes),
 	    SCENE(later_write_beats_store),
+	    SCENE(same_bytes_beat_store),
+	    SCENE(long_write_beats_stores),
+	    SCENE(store_beats_write_that_it_has_seen),
 	    SCENE(writeback_makes_no_file_longer),
 	    SCENE(direct_write_meets_dirty_page),
 	    SCENE(write_outlasts_its_page),
@@ -580,7 +628,7 @@ main(int argc, char **argv)
 	memset(filled, FILL, sizeof(filled));
 	scenes_run(argc, argv,
 		   (const struct scene *const[]){scenes, mapping_scenes, shrinking_scenes,
-						 passed_scenes, writeback_scenes, call_scenes,
+						 passed_scenes, writeback_scenes, call_scenes, lapse_scenes,
 						 NULL});
 	return 0;
 }
