@@ -10,14 +10,16 @@
 bool
 caller_shares_namespace(pid_t tid, const char *kind)
 {
-	struct stat own, other;
+	uint64_t own, other;
 	char path[32];
+	int rc;
 
 	snprintf(path, sizeof(path), "/proc/self/ns/%s", kind);
-	if (stat(path, &own) != 0) /* the kernel may have no user namespaces */
-		return errno == ENOENT && strcmp(kind, "user") == 0;
+	rc = proc_stat(path, &own, &(uid_t){0});
+	if (rc != 0) /* the kernel may have no user namespaces */
+		return rc == ENOENT && strcmp(kind, "user") == 0;
 	snprintf(path, sizeof(path), "/proc/%d/ns/%s", tid, kind);
-	return stat(path, &other) == 0 && own.st_ino == other.st_ino;
+	return proc_stat(path, &other, &(uid_t){0}) == 0 && own == other;
 }
 
 /* The ids are those for file access, the last of their lines. A stranger has none. */
@@ -31,7 +33,7 @@ ids_read(fuse_req_t req)
 
 	ids.uid = ids.gid = UNKNOWN_ID;
 	snprintf(line, sizeof(line), "/proc/%d/status", tid);
-	if (!caller_shares_namespace(tid, "user") || (status = fopen(line, "re")) == NULL)
+	if (!caller_shares_namespace(tid, "user") || (status = proc_open(line)) == NULL)
 		return ids;
 	while (ids.gid == UNKNOWN_ID && fgets(line, sizeof(line), status) != NULL) {
 		if (strncmp(line, "Uid:\t", strlen("Uid:\t")) == 0)
@@ -67,10 +69,10 @@ uid_t
 caller_to_charge(const struct dfuse *d, const struct fuse_in_header *in)
 {
 	char path[32];
-	struct stat st;
+	uid_t uid;
 
 	if (in->uid != UNKNOWN_ID)
 		return in->uid;
 	snprintf(path, sizeof(path), "/proc/%d", caller_id(d, (pid_t)in->pid));
-	return stat(path, &st) == 0 ? st.st_uid : UNKNOWN_ID;
+	return proc_stat(path, &(uint64_t){0}, &uid) == 0 ? uid : UNKNOWN_ID;
 }

@@ -49,6 +49,8 @@ struct path_status {
 
 /* Get what the kernel has cached, or with asks what it has after a request for attributes. */
 bool kernel_stat(const char *path, bool asks, struct path_status *ret_status);
+/* Walk a path up to its last name. Returns 0 or an errno value. */
+int kernel_look_up(const char *path);
 /* Take and release the lock of the inode. dfuse gets a request under that lock. */
 void kernel_pass_lock(const char *path);
 /* Returns a descriptor for reading, or -1. */
@@ -62,7 +64,10 @@ void kernel_close(int fd);
 /* Read a short file. Returns whether it could be opened. *ret_err gets the error of that or of the
  * read. */
 bool proc_read(const char *path, char *text, size_t bytes, int *ret_err);
-/* For a longer one. May be NULL. */
+/* Get the inode number and the owner of an entry, or of what it links to. Returns 0 or an errno
+ * value. */
+int proc_stat(const char *path, uint64_t *ret_ino, uid_t *ret_uid);
+/* For a longer file than proc_read() takes. May be NULL. */
 FILE *proc_open(const char *path);
 /* Visit the numbers in a directory from *position on, until visit() returns false. *position is 0
  * at both ends. False: the directory cannot be read. */

@@ -82,6 +82,14 @@ kernel_stat(const char *path, bool asks, struct path_status *ret_status)
 	return true;
 }
 
+int
+kernel_look_up(const char *path)
+{
+	const int flags = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
+
+	return statx(AT_FDCWD, path, flags, 0, &(struct statx){}) == 0 ? 0 : errno;
+}
+
 /* The kernel takes the lock before it finds that no file can have this attribute. */
 void
 kernel_pass_lock(const char *path)
@@ -120,6 +128,18 @@ proc_read(const char *path, char *text, size_t bytes, int *ret_err)
 		close(fd);
 	text[len > 0 ? len : 0] = '\0';
 	return fd >= 0;
+}
+
+int
+proc_stat(const char *path, uint64_t *ret_ino, uid_t *ret_uid)
+{
+	struct stat st;
+
+	if (stat(path, &st) != 0)
+		return errno;
+	*ret_ino = st.st_ino;
+	*ret_uid = st.st_uid;
+	return 0;
 }
 
 FILE *

@@ -14,14 +14,10 @@
 #include "posix/fuse/names/moved.h"
 
 #include <fcntl.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/stat.h>
-#include <sys/uio.h>
-#include <unistd.h>
 
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/ops/ops.h"
@@ -51,12 +47,11 @@ caller_path(pid_t tid, const struct rename_name *name, char path[PATH_MAX])
 {
 	const size_t first = PATH_MAX - name->address % PATH_MAX;
 	char text[PATH_MAX];
-	const struct iovec local = {text, sizeof(text)};
-	const struct iovec remote[] = {{(void *)name->address, first},
-				       {(void *)(name->address + first), PATH_MAX - first}};
-	const ssize_t len = process_vm_readv(tid, &local, 1, remote, 2, 0);
+	size_t len = proc_memory_read(tid, name->address, text, first);
 
-	if (len <= 0 || memchr(text, '\0', len) == NULL)
+	if (len == first && memchr(text, '\0', len) == NULL)
+		len += proc_memory_read(tid, name->address + first, text + first, PATH_MAX - first);
+	if (memchr(text, '\0', len) == NULL)
 		return false;
 	if (text[0] == '/' || name->dir_fd == AT_FDCWD)
 		return snprintf(path, PATH_MAX, "/proc/%d/%s/%s", tid,
@@ -77,7 +72,7 @@ target_read_run(const struct dfuse *d, void *data)
 {
 	struct target_read *t = data;
 	char path[PATH_MAX], *last;
-	struct statx st;
+	struct path_status st;
 
 	for (int i = 1; i >= 0 && !t->differs && caller_path(t->tid, &t->names[i], path); i--) {
 		for (size_t len = strlen(path); len > 1 && path[len - 1] == '/';)
@@ -86,8 +81,8 @@ target_read_run(const struct dfuse *d, void *data)
 		t->differs = i == 1 && strcmp(last, t->text) != 0;
 		*last = '\0';
 		if (!t->differs && t->dir_inos[i] != 0 &&
-		    statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
-			t->differs = st.stx_ino != t->dir_inos[i];
+		    kernel_stat(path, false, &st))
+			t->differs = st.ino != t->dir_inos[i];
 	}
 }
 
@@ -112,12 +107,8 @@ caller_renames_to(struct dfuse *d, const struct node *from, const struct node *t
 static void
 look_up(const char *path, uint64_t until_ns)
 {
-	const int flags = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
-	struct statx st;
-
-	while (statx(AT_FDCWD, path, flags, 0, &st) != 0 && errno == ESTALE &&
-	       dfuse_now_ns() < until_ns)
-		poll(NULL, 0, 1);
+	while (kernel_look_up(path) == ESTALE && dfuse_now_ns() < until_ns)
+		thread_sleep_ms(1);
 }
 
 static void

@@ -145,12 +145,12 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 static bool
 is_too_early(struct dfuse *d)
 {
-	constexpr ino_t first_user_namespace = 0xeffffffd;
-	struct stat ns;
+	constexpr uint64_t first_user_namespace = 0xeffffffd;
+	uint64_t ns;
 
 	return !d->root_known && mountpoint_descriptor(d->conf.mountpoint) >= 0 &&
-	       (geteuid() != 0 || stat("/proc/self/ns/user", &ns) != 0 ||
-		ns.st_ino != first_user_namespace) &&
+	       (geteuid() != 0 || proc_stat("/proc/self/ns/user", &ns, &(uid_t){0}) != 0 ||
+		ns != first_user_namespace) &&
 	       !atomic_exchange(&d->root_known, true);
 }
 

@@ -26,7 +26,7 @@ is_privileged(fuse_req_t req)
 	if (ctx.uid != 0)
 		return false;
 	snprintf(path, sizeof(path), "/proc/%d/status", caller_id(dfuse_of(req), ctx.pid));
-	status = fopen(path, "re");
+	status = proc_open(path);
 	while (status != NULL && fgets(line, sizeof(line), status) != NULL)
 		if (strncmp(line, "CapEff:", strlen("CapEff:")) == 0)
 			set = strtoull(line + strlen("CapEff:"), NULL, 16);

@@ -497,6 +497,12 @@ kernel_stat(const char *path, bool asks, struct path_status *ret_status)
 	return !asks || inode_getattr(NULL, &ret_status->size) == 0;
 }
 
+int
+kernel_look_up(const char *path)
+{
+	return ENOENT; /* the model has no directory to move */
+}
+
 void
 kernel_pass_lock(const char *path)
 {
@@ -574,6 +580,15 @@ proc_read(const char *path, char *text, size_t bytes, int *ret_err)
 		snprintf(text, bytes, "%ld %#lx %#lx %#lx %#lx 0 %#lx 0x1 0x1\n", t->syscall,
 			 t->args[0], t->args[1], t->args[2], t->args[3], t->args[5]);
 	return *ret_err != ENOENT;
+}
+
+/* All tasks are root's, and share their namespaces. */
+int
+proc_stat(const char *path, uint64_t *ret_ino, uid_t *ret_uid)
+{
+	*ret_ino = 1;
+	*ret_uid = 0;
+	return strncmp(path, "/proc/0", strlen("/proc/0")) == 0 ? ENOENT : 0;
 }
 
 FILE *
