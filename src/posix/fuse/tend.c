@@ -1,7 +1,7 @@
 /*
  * What has to be done now and then: noticing lost locks, renewing the registrations of open files,
- * checking their pages, freeing files that had to wait for their last user, and storing the times of directories. The
- * jobs exist only while there is such work.
+ * checking their pages, freeing files that had to wait for their last user, and storing the times
+ * of directories. The jobs exist only while there is such work.
  */
 #include <stdlib.h>
 #include <sys/param.h>

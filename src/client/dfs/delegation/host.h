@@ -56,8 +56,8 @@ struct dfs_host {
 	void (*watch_ended)(void *host, struct dfs_watch *watch, bool is_changing);
 	/* Another client has changed or is taking these bytes of a file under its page delegation.
 	 * The number gives the enum pages_event. Return when the host has stored and dropped them,
-	 * and knows the size. is_exact: a program has written each of them. True: a take has found a
-	 * store. */
+	 * and knows the size. is_exact: a program has written each of them. True: a take has found
+	 * a store. */
 	bool (*pages_changed)(void *host, daos_obj_id_t file, struct deleg_range range,
 			      uint64_t number, bool is_exact);
 	/* Is the running job the lookup of a file that its caller opens for reading? May be NULL.

@@ -146,7 +146,7 @@ struct link {
 	struct list target_leases;
 	uint64_t era, until_ns;
 	uint64_t lease_ns; /* the latest until_ns, which a loss does not reset */
-	uint64_t told; /* the number of the last change that the target has told in this era */
+	uint64_t told;     /* the number of the last change that the target has told in this era */
 	uint32_t
 	    map_ver; /* by this pool map the target knew all delegations that are not leaving */
 	uint32_t pin_nr;

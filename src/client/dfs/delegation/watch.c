@@ -283,7 +283,8 @@ lease_end(const struct cached *c)
 	const struct list *pos;
 
 	list_for_each (pos, &c->target_leases)
-		end_ns = min(end_ns, list_entry(pos, struct target_lease, of_cached)->link->lease_ns);
+		end_ns =
+		    min(end_ns, list_entry(pos, struct target_lease, of_cached)->link->lease_ns);
 	return max(max(end_ns, c->until_ns), 1);
 }
 
@@ -360,7 +361,8 @@ following_run(void *arg)
 	const bool is_take = f.number % PAGES_EVENT_NR == PAGES_TAKEN;
 	const bool is_exact = f.range.end >= PAGES_END_EXACT && f.range.end != UINT64_MAX &&
 			      dc_cont_has_feature(r->dfs->coh, FEAT_LEVEL_11);
-	const struct deleg_range range = {f.range.off, f.range.end - (is_exact ? PAGES_END_EXACT : 0)};
+	const struct deleg_range range = {f.range.off,
+					  f.range.end - (is_exact ? PAGES_END_EXACT : 0)};
 
 	free(arg);
 	if (r->ops->pages_changed(r->host, c->file, range, f.number, is_exact))

@@ -80,8 +80,7 @@ target_read_run(const struct dfuse *d, void *data)
 		last = strrchr(path, '/') + 1;
 		t->differs = i == 1 && strcmp(last, t->text) != 0;
 		*last = '\0';
-		if (!t->differs && t->dir_inos[i] != 0 &&
-		    kernel_stat(path, false, &st))
+		if (!t->differs && t->dir_inos[i] != 0 && kernel_stat(path, false, &st))
 			t->differs = st.ino != t->dir_inos[i];
 	}
 }

@@ -83,7 +83,7 @@ struct mappings {
 	struct list unchecked;      /* no delegation vouches for their pages */
 	struct list until_locked;   /* only a lock checks them */
 	struct list writable;       /* they may have dirty pages */
-	uint32_t drop_nr;           /* jobs for which the release of a delegation waits */
+	_Atomic uint32_t drop_nr;   /* jobs for which the release of a delegation waits */
 	_Atomic bool is_probing;    /* a job finds out when delegations are to be had again */
 	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
 };
@@ -725,10 +725,11 @@ mapping_moved(struct node *n)
 void
 mappings_recalls_await(struct dfuse *d)
 {
-	pthread_mutex_lock(&d->mappings->lock);
-	for (int s = 0; s < DELEG_LEASE_MS / 1000; s++)
-		none_await_locked(&d->mappings->lock, &d->mappings->drop_nr);
-	mappings_unlock(d->mappings);
+	const uint64_t until_ns = dfuse_now_ns() + DELEG_LEASE_MS * MS_NS;
+
+	while (d->mappings->drop_nr > 0 && dfuse_now_ns() < until_ns)
+		if (job_await(&d->mappings->drop_nr) != 0)
+			request_insist();
 }
 
 /* --- all files --- */

@@ -23,7 +23,8 @@ enum {
 	SEARCH_NR = 256, /* descriptors in one call of a thread */
 	OPENER_NR = 64,
 	POLL_NS = 100000,
-	POLL_NR = 400, /* with growing pauses, 8 s */
+	PATIENCE_S = 8,
+	POLL_NR = 400, /* with growing pauses, they take as long */
 };
 
 struct probe {
@@ -356,6 +357,20 @@ lowerings_await_locked(struct node *n)
 	return rc;
 }
 
+/* One step of a wait for another job. EBUSY: it has taken too long. */
+static int
+event_await(const void *key, uint64_t began_ns)
+{
+	return dfuse_now_ns() < began_ns + PATIENCE_S * SECOND_NS ? job_await(key) : EBUSY;
+}
+
+/* The same for a thread that may block in the kernel, of which nothing tells. */
+static int
+blocking_await(const void *key, uint64_t step)
+{
+	return step < POLL_NR ? job_wait(key, step * POLL_NS) : EBUSY;
+}
+
 /* Have the kernel ask for the size. Wait until the thread has applied the answer, or waits for a
  * page. */
 static bool
@@ -377,11 +392,11 @@ lower_once(struct node *n, const struct probe *p)
 	lowering_begin_locked(n);
 	list_push_back(&lowerings_of(o)->threads, &l->link);
 	node_unlock(n);
-	for (uint64_t i = 1; rc == 0 && !done && lowerings_of(o)->lowered_ns < began_ns; i++)
-		rc = i < POLL_NR ? job_wait(&lowerings_of(o)->lowered_ns, i * POLL_NS) : EBUSY;
+	while (rc == 0 && !done && lowerings_of(o)->lowered_ns < began_ns)
+		rc = event_await(&lowerings_of(o)->lowered_ns, began_ns);
 	for (uint64_t i = 1;
 	     rc == 0 && !done && own_thread_may_run(n->vol->d, lowerings_of(o)->lowerer); i++)
-		rc = i < POLL_NR ? job_wait(&lowerings_of(o)->lowered_ns, i * POLL_NS) : EBUSY;
+		rc = blocking_await(&lowerings_of(o)->lowered_ns, i);
 	if (!done)
 		l->done = NULL;
 	return rc == 0;
@@ -536,10 +551,9 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 }
 
 static bool
-is_rising_locked(const struct dfuse *d, const struct opened *o)
+has_rising_write_locked(const struct opened *o)
 {
-	return has_running_raise_locked(d, o) || recent_writes(o)->unanswered_nr > 0 ||
-	       has_page_io_locked(o, PAGE_IO_CACHED);
+	return recent_writes(o)->unanswered_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED);
 }
 
 /* Wait, with the lock released, until the kernel has applied what may raise its size. */
@@ -549,12 +563,17 @@ rises_await_locked(struct node *n)
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
 	int rc = !is_raising_locked(o) ? setters_await_locked(n) : 0;
+	const uint64_t began_ns = dfuse_now_ns();
 	uint64_t wrote_ns;
 	pid_t writer;
 
-	for (uint64_t i = 1; rc == 0 && is_rising_locked(d, o); i++) {
+	for (uint64_t step = 1; rc == 0;) {
+		const bool has_write = has_rising_write_locked(o);
+
+		if (!has_write && !has_running_raise_locked(d, o))
+			break;
 		node_unlock(n);
-		rc = i < POLL_NR ? job_wait(&rc, i * POLL_NS) : EBUSY;
+		rc = has_write ? event_await(page_ios(o), began_ns) : blocking_await(&rc, step++);
 		node_lock(n);
 	}
 	writer = recent_writes(o)->writer;

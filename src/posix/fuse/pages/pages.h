@@ -299,7 +299,7 @@ void told_note_seen(struct node *n, bool is_read);
 void told_note_load(struct opened *o);
 /* This is dfs_host.pages_changed. */
 bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number,
- bool is_exact);
+		   bool is_exact);
 /* Drop the pages of a range, but wait for none whose lock another node may be holding up. */
 int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
 /* The same, but wait for all that are not being loaded. */

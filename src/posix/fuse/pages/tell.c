@@ -70,9 +70,9 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 		rc = pages_drop_range(n, write->off, write->off + write->size);
 	else
 		rc = drops ? pages_drop_range(n, first, last) : 0;
-	return rc == 0 && tells
-		   ? dfs_obj_tell(n->obj, PAGES_REPLACED, (struct deleg_range){at, at + write->size})
-		   : rc;
+	return rc == 0 && tells ? dfs_obj_tell(n->obj, PAGES_REPLACED,
+					       (struct deleg_range){at, at + write->size})
+				: rc;
 }
 
 /* Two nodes whose writebacks waited for each other could drop neither page. */

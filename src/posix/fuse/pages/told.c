@@ -51,7 +51,7 @@ static int
 replacement_await(struct dfuse *d)
 {
 	while (d->is_drained)
-		if (serve_ending(d) || job_wait(&d->is_drained, MS_NS) != 0)
+		if (serve_ending(d) || job_await(&d->is_drained) != 0)
 			return ECANCELED;
 	return 0;
 }
@@ -377,7 +377,8 @@ told_note_seen(struct node *n, bool is_read)
 }
 
 static void
-change_follow(struct node *n, struct followed_write write, enum pages_event event, bool is_elsewhere)
+change_follow(struct node *n, struct followed_write write, enum pages_event event,
+	      bool is_elsewhere)
 {
 	const struct deleg_range range = write.range;
 
@@ -404,7 +405,7 @@ change_follow(struct node *n, struct followed_write write, enum pages_event even
 
 bool
 pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number,
- bool is_exact)
+	      bool is_exact)
 {
 	const enum pages_event event = number % PAGES_EVENT_NR;
 	struct node *n = node_by_oid(vol, file);
@@ -417,7 +418,9 @@ pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t 
 
 		exclusive_hear(n, range, number);
 		if (event != PAGES_TAKEN)
-			change_follow(n, (struct followed_write){.range = range, .is_exact = is_exact}, event, is_elsewhere);
+			change_follow(n,
+				      (struct followed_write){.range = range, .is_exact = is_exact},
+				      event, is_elsewhere);
 		else
 			was_dirty = exclusive_give_up(n, range);
 		node_close(n);

@@ -295,7 +295,8 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 
 /* Get the part of the writeback that the idx-th exact write has replaced, and its epoch. */
 static bool
-exact_write_get(const struct writeback *w, size_t len, uint32_t idx, struct followed_write *ret_write)
+exact_write_get(const struct writeback *w, size_t len, uint32_t idx,
+		struct followed_write *ret_write)
 {
 	const struct deleg_range own = {w->off, w->off + len};
 	struct node *n = w->handle->node;
@@ -304,11 +305,13 @@ exact_write_get(const struct writeback *w, size_t len, uint32_t idx, struct foll
 
 	node_lock(n);
 	list_for_each (pos, followed_writes_locked(n->opened)) {
-		const struct followed_write *write = list_entry(pos, const struct followed_write, link);
+		const struct followed_write *write =
+		    list_entry(pos, const struct followed_write, link);
 
 		if (!write->is_exact || !deleg_ranges_meet(write->range, own) || idx-- != 0)
 			continue;
-		ret_write->range = (struct deleg_range){MAX(write->range.off, own.off), MIN(write->range.end, own.end)};
+		ret_write->range = (struct deleg_range){MAX(write->range.off, own.off),
+							MIN(write->range.end, own.end)};
 		ret_write->seen_epoch = write->seen_epoch;
 		is_found = write->seen_epoch != 0 && n->opened->bypass.library_nr == 0;
 		break;

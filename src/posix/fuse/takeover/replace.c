@@ -323,6 +323,7 @@ replace_serve(fuse_req_t req, const char *program)
 		reason = "another replacement is under way";
 	} else if (reason == NULL && (reason = leave(d, program)) != NULL) {
 		d->is_drained = false;
+		job_wake(&d->is_drained);
 		d->leaving = LEAVING_NOT;
 	}
 	if (reason != NULL) {

@@ -229,7 +229,9 @@ change_tell(struct call *c, struct deleg_range range)
 	}
 	if (rc != 0 || !pages_are_held(c))
 		return rc;
-	return holders_tell(c, &(struct tell){.event = is_exact ? PAGES_WRITTEN : c->m.tag, .range = range, .is_exact = is_exact});
+	return holders_tell(c, &(struct tell){.event = is_exact ? PAGES_WRITTEN : c->m.tag,
+					      .range = range,
+					      .is_exact = is_exact});
 }
 
 /* A holder follows a take apart from the changes, because one of those may wait for its own take.

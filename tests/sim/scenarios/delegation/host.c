@@ -63,7 +63,8 @@ host_watch_ended(void *host, struct dfs_watch *watch, bool is_changing)
 }
 
 static bool
-host_pages_changed(void *host, daos_obj_id_t file, struct deleg_range range, uint64_t number, bool is_exact)
+host_pages_changed(void *host, daos_obj_id_t file, struct deleg_range range, uint64_t number,
+		   bool is_exact)
 {
 	return ((struct host *)host)->pages_changed(host, file, range, number);
 }
