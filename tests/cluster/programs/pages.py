@@ -625,7 +625,10 @@ def is_resident(address, size):
 
 
 def unchanged_pages_stay():
-    """Other nodes change neighbours, names, links and modes; this one takes locks; the servers restart."""
+    """Other nodes change neighbours, names, links and modes; this one takes locks; a server restarts.
+
+    The pages go only while all servers are away for longer than a lease, and those of a library stay even then.
+    """
     kinds = {"large": (300_000, os.O_RDONLY), "small": (9000, os.O_RDONLY), "writable": (300_000, os.O_RDWR)}
     there.mkdir()
     for name, size in [(name, size) for name, (size, _) in kinds.items()] + [("log", 100_000)]:
@@ -656,9 +659,19 @@ def unchanged_pages_stay():
             os.unlink(there / f"{name}.link")
 
     def restart():
-        for verb in "stop", "start":
-            subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", verb], check=True)
+        (there / "library").write_bytes(image := b"\x7fELF" + bytes(299_996))
+        assert ctypes.string_at(library := mapped(here / "library", len(image)), len(image)) == image
+        subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", "stop"], check=True)
+        give_up_at = time.monotonic() + 20
+        while kept := [name for name, address in addresses.items() if is_resident(address, 1)]:
+            assert time.monotonic() < give_up_at, kept
+            time.sleep(0.1)
+        subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", "start"], check=True)
         time.sleep(12)
+        assert is_resident(library, len(image))
+        for name, (size, _) in kinds.items():
+            assert os.read(opened(here / name, os.O_RDONLY), 1) == b"a"
+            assert ctypes.string_at(addresses[name], size) == b"a" * size
 
     def absence():
         for verb in "stop", "start":

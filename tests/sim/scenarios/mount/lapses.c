@@ -135,14 +135,13 @@ lapsed_load_waits_like_read(const struct kernel_conf *conf)
 }
 
 static void
-short_outage_keeps_pages(const struct kernel_conf *conf)
+short_stall_keeps_pages(const struct kernel_conf *conf)
 {
 	struct file *f = mapped(O_RDONLY);
 
 	CHECK(mapped_load(f, 0) == FILL);
 	for (int i = 0; i < 4; i++) {
-		cut_for(300 * MS);
-		mounter_cut(false);
+		mounter_stall();
 		task_sleep(LEASE_NS + 450 * MS);
 		CHECK(page_is_cached(0));
 	}
@@ -157,5 +156,5 @@ const struct scene lapse_scenes[] = {SCENE(lapse_drops_pages),
 				     SCENE(lapse_keeps_library),
 				     SCENE(lapse_passes_waiting_load),
 				     SCENE(lapsed_load_waits_like_read),
-				     SCENE(short_outage_keeps_pages),
+				     SCENE(short_stall_keeps_pages),
 				     {}};

@@ -271,6 +271,20 @@ mounter_cut(bool is_cut)
 }
 
 static void
+stall_order(struct sc *sc)
+{
+	host_absent(&site.mounter, PAUSED, true);
+	sim_run_for(sc->sim, 500 * SC_MS);
+	host_absent(&site.mounter, PAUSED, false);
+}
+
+void
+mounter_stall(void)
+{
+	site_call(stall_order);
+}
+
+static void
 scene_task(void *arg)
 {
 	site.scene->run(&site.conf);

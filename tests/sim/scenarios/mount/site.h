@@ -63,6 +63,8 @@ uint64_t peer_heard_end(void);
 
 /* Cut the mount's node off from the servers, or end that. */
 void mounter_cut(bool is_cut);
+/* Let that node stand still for half a second. */
+void mounter_stall(void);
 
 /* In a task: run a function of the simulator's harness, and wait for it. */
 struct sc;

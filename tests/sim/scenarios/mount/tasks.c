@@ -582,11 +582,11 @@ proc_read(const char *path, char *text, size_t bytes, int *ret_err)
 	return *ret_err != ENOENT;
 }
 
-/* All tasks are root's, and share their namespaces. */
+/* All tasks are root's, and in the first user namespace, which has this number. */
 int
 proc_stat(const char *path, uint64_t *ret_ino, uid_t *ret_uid)
 {
-	*ret_ino = 1;
+	*ret_ino = 0xeffffffd;
 	*ret_uid = 0;
 	return strncmp(path, "/proc/0", strlen("/proc/0")) == 0 ? ENOENT : 0;
 }

@@ -229,6 +229,8 @@ store_beats_write_that_it_has_seen(const struct kernel_conf *conf)
 	struct task *writer, *dropper;
 
 	CHECK(mapped_load(f, 0) == FILL);
+	other_write(0, "b", 1); /* the recall is over */
+	task_sleep(20 * MS);
 	own_task_trap(AT_NOTIFICATION);
 	writer = task_start(other_write_run, &write);
 	dropper = own_task_await();
@@ -628,7 +630,7 @@ main(int argc, char **argv)
 	memset(filled, FILL, sizeof(filled));
 	scenes_run(argc, argv,
 		   (const struct scene *const[]){scenes, mapping_scenes, shrinking_scenes,
-						 passed_scenes, writeback_scenes, call_scenes, lapse_scenes,
-						 NULL});
+						 passed_scenes, writeback_scenes, call_scenes,
+						 lapse_scenes, NULL});
 	return 0;
 }
