@@ -2,7 +2,7 @@
 
 COHERENCE, EXCLUSIVE, LOWER, PAGES, SIZE, TELL, TOLD = (
     f"../posix/fuse/pages/{name}.c" for name in ("coherence", "exclusive", "lower", "pages", "size", "tell", "told"))
-CHAIN, HOLE, SPLIT, WRITEBACK = (f"../posix/fuse/pages/{name}.c" for name in ("write_chain", "eof_hole", "split_call", "writeback"))
+CHAIN, HOLE, LAPSE, SPLIT, WRITEBACK = (f"../posix/fuse/pages/{name}.c" for name in ("write_chain", "eof_hole", "lapse", "split_call", "writeback"))
 ATTR, IO, LOCKS, WRITE = (f"../posix/fuse/ops/{name}.c" for name in ("ops_attr", "ops_io", "locks", "ops_write"))
 
 ROWS = [
@@ -11,10 +11,14 @@ ROWS = [
     ("the first load gets no size", COHERENCE, "size_follow(n, true);", "", "first_load_gets_size"),
     ("an open leaves old pages without a watch", IO, "mapping_open(n);", "", "open_watches_old_pages"),
     ("a recall ends the watch", COHERENCE, "if (until_ns == 0 ||", "if (true ||", "write_drops_its_range"),
-    ("the recall of an entry leaves the pages", COHERENCE, "(e.is_entry_changing || (e.is_changing && may_drop(n->opened)))", "false", "small_file_follows"),
+    ("the recall of an entry leaves the pages", COHERENCE, "(e.is_entry_changing || (e.is_changing && mapping_may_drop(n->opened)))", "false", "small_file_follows"),
     ("a contended small file stays in its entry", COHERENCE, "->contended = true;", "->contended = false;", "contended_small_file_moves"),
     ("a rename leaves the pages of a small file", COHERENCE, "if (is_tracked(m) && m->filled && !is_covered(m) && !dfs_is_delaying(n->obj))", "if (false)",
      "rename_drops_small_file"),
+    ("pages outlast their lease", COHERENCE, "m->lapse_ns = watch->lease_ns;", ";", "lapse_drops_pages"),
+    ("a program loses its pages with the lease", LAPSE, "flags & O_EXECUTE) != 0;", "flags & 0) != 0;", "lapse_keeps_running_program"),
+    ("a library loses its pages with the lease", LAPSE, "stays = n->is_elf ||", "stays =", "lapse_keeps_library"),
+    ("a pinned page goes with the lease", LAPSE, "unwritten_drop(n);", "pages_drop_loaded(n, RANGE_ALL);", "lapse_keeps_pinned_page"),
     ("a told change drops nothing", TOLD, "|| pages_drop_range(n, range.off, range.end) != 0)", ")", "write_drops_its_range"),
     ("a told change drops all pages", TOLD, "pages_drop_range(n, range.off, range.end) != 0)", "pages_drop_range(n, 0, UINT64_MAX) != 0)", "write_drops_its_range"),
     ("a told change raises no size", TOLD, "else if (range.end > n->size.least)", "else if (false)", "extension_reaches_mapping"),
@@ -24,7 +28,7 @@ ROWS = [
     ("a take leaves no time to use the page", EXCLUSIVE, "return is_used && now_ns", "return false && now_ns", "taken_page_gets_used_first"),
     ("a take leaves the page", EXCLUSIVE, "if (pages_store_and_drop(n, range) != 0)", "if (false)", "take_finds_store"),
     ("an idle node keeps its pages", TOLD, "if (told_nr < IDLE_TOLD_NR)", "if (true)", "idle_node_gives_up"),
-    ("an idle node drops pages that were stored into", TOLD, "if (recent_writes(o)->written_back_ns == 0 && told->nr", "if (told->nr", "storing_node_keeps_pages"),
+    ("an idle node drops pages that were stored into", TOLD, "mapping_write_back(n) == 0 && recent_writes(o)->written_back_ns == 0 &&", "mapping_write_back(n) == 0 &&", "storing_node_keeps_pages"),
     ("a writer keeps its first pages", TELL, "drops = write->kind == PAGE_IO_CACHED &&", "drops = false &&", "writer_keeps_no_first_pages"),
     ("a lock trusts the page delegation", COHERENCE, "unchecked_add(&set, &all->until_locked, n);", "", "lock_finds_untold_write"),
     ("a lock leaves out files without pages", COHERENCE, "LOCKING_S = 60,", "LOCKING_S = 0,", "lock_gives_size_without_pages"),
@@ -54,7 +58,7 @@ ROWS = [
     ("an answer before the thread's lowers the size", SIZE, "(size_lower_is_due_locked(n) && sizing_of(n->opened)->setter_nr == 0);", "false;",
      "earlier_answer_is_ignored"),
     ("a load overtakes the answer to a write", LOWER, "rc = answer_await(d, writer, wrote_ns);", ";", "load_waits_for_write"),
-    ("a load overtakes a raise", LOWER, "return has_running_raise_locked(d, o) ||", "return", "load_waits_for_raise"),
+    ("a load overtakes a raise", LOWER, "if (!has_write && !has_running_raise_locked(d, o))", "if (!has_write)", "load_waits_for_raise"),
     ("a raise is not announced", PAGES, "size_expect_locked(n, state->size, state->asked_ns);", "", "load_cancels_raise"),
     ("a raise is not cancelled", SIZE, "size > n->size.newest && asked_ns <= n->size.shrunk_ns", "false", "load_cancels_raise"),
     ("a cleared write is stored", WRITE, "zeroing_check_write(h->node, w->data, off, w->size)", "0", "cleared_write_is_not_stored"),
@@ -87,8 +91,10 @@ ROWS = [
      "dfs_write_changes(w->handle->obj, w->pages, w->stored,", "writeback_keeps_other_bytes"),
     ("the copy of an original is not used", WRITEBACK, "if (original_read(o, original))", "if (false)", "copy_keeps_interleaved_changes"),
     ("the original is not searched for", WRITEBACK, "if (original_hash(ret_page) == hash)", "if (false)", "original_is_found_without_copy"),
-    ("a store beats a later write", WRITEBACK, "overwritten_forget(w, skip, end);", ";", "later_write_beats_store"),
-    ("a page without an original is stored", WRITEBACK, "= has_original && !is_ambiguous", "= !is_ambiguous", "writeback_fails_without_original"),
+    ("a store beats a later write", WRITEBACK, "overwritten_forget(w, skip, MIN(len, skip + page_bytes));", ";", "write_beats_store_beside_reads"),
+    ("a store beats a write of the same bytes", WRITEBACK, "unseen_writes_prefer(w, len);", ";", "same_bytes_beat_store"),
+    ("a write beats a store that has followed it", WRITEBACK, "if (dfs_is_written_since(", "if (true || dfs_is_written_since(", "store_beats_write_that_it_has_seen"),
+    ("a page without an original is stored", WRITEBACK, "if (known[skip / page_bytes] && !is_ambiguous", "if (!is_ambiguous", "writeback_fails_without_original"),
     ("an ambiguous page is stored", WRITEBACK, "return overwrites && keeps;", "return false;", "ambiguous_writeback_fails"),
     ("a write leaves a page that was loaded under it", TELL, "rc = pages_drop_range(n, write->off, write->off + write->size);", "rc = 0;", "write_outlasts_its_page"),
     ("a page that was loaded under a write gets it as its original", WRITE, "if (w->io.is_reloaded)", "if (false)", "reloaded_page_undoes_no_write"),

@@ -193,6 +193,27 @@ later_write_beats_store(const struct kernel_conf *conf)
 	CHECK(sys_msync(f) == 0 && other_byte(10) == 'w' && mapped_load(f, 10) == 'w');
 }
 
+/* The node reads the file after the write was stored, so only the bytes can tell. */
+static void
+write_beats_store_beside_reads(const struct kernel_conf *conf)
+{
+	struct io write = {.off = 10, .data = "w", .len = 1};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	other_write(0, "b", 1); /* the recall is over */
+	task_sleep(20 * MS);
+	CHECK(mapped_store(f, 10, 's') == 0);
+	own_task_trap(AT_NOTIFICATION);
+	writer = task_start(other_write_run, &write);
+	dropper = own_task_await();
+	CHECK(mapped_load(f, 20 * PAGE) == FILL);
+	task_release(dropper);
+	task_join(writer);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 'w');
+}
+
 /* The write leaves the servers' bytes as they were. */
 static void
 same_bytes_beat_store(const struct kernel_conf *conf)
@@ -607,6 +628,7 @@ main(int argc, char **argv)
 	    SCENE(array_is_not_exclusive),
 	    SCENE(writeback_keeps_other_bytes),
 	    SCENE(later_write_beats_store),
+	    SCENE(write_beats_store_beside_reads),
 	    SCENE(same_bytes_beat_store),
 	    SCENE(long_write_beats_stores),
 	    SCENE(store_beats_write_that_it_has_seen),
