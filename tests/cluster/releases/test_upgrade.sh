@@ -255,6 +255,10 @@ shared_with_10_0_0() { # a client that gets its handles from a mount does not co
 	dmg system restart --rolling
 	says "a dfuse of another version" write_across_replacement "$old" "$prefix"
 	says "a dfuse of another version" write_across_replacement "$prefix" "$old"
+	on c1 mkdir /srv/other
+	on c1 dfuse -m /srv/other --pool tank --cont rp
+	on c1 python3 "$helpers/releases/mapped_holder.py" /srv/rp /srv/other {"$prefix","$old","$prefix","$old"}/bin/dfuse
+	on c1 fusermount3 -u /srv/other
 	fails_with root@c1 dmg pool upgrade tank
 	replace_client c1 "$prefix" --enable-caching
 	replace_client c2 "$prefix"
