@@ -7,8 +7,6 @@
 #include <daos/common.h>
 #include <daos_fs.h>
 
-#include "base/time_units.h"
-
 /* libdfs exports these for the project's other programs (client/dfs/dfs_ext.h). */
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
@@ -378,9 +376,9 @@ static PyObject *
 stat_tuple(const struct stat *st)
 {
 	return Py_BuildValue("ILdIId", st->st_mode, (long long)st->st_size,
-			     (double)st->st_mtim.tv_sec + (double)st->st_mtim.tv_nsec / SECOND_NS,
+			     (double)st->st_mtim.tv_sec + (double)st->st_mtim.tv_nsec / 1e9,
 			     st->st_uid, st->st_gid,
-			     (double)st->st_ctim.tv_sec + (double)st->st_ctim.tv_nsec / SECOND_NS);
+			     (double)st->st_ctim.tv_sec + (double)st->st_ctim.tv_nsec / 1e9);
 }
 
 static PyObject *
