@@ -1,4 +1,4 @@
-/* The switch of INVARIANT(), and its report. */
+/* Enables INVARIANT() from the environment, and reports a violation (invariant.h). */
 #include "base/invariant.h"
 
 #include <fcntl.h>
@@ -27,8 +27,9 @@ static void __attribute__((constructor)) invariants_init(void)
 #endif
 }
 
-/* A daemon may have no standard error, and its supervisor starts it again. The interception
- * libraries replace open() and dprintf(), and must not be entered again from here. */
+/* If the setting is a path, the report is also appended to that file, because a daemon may have no
+ * standard error, and its supervisor just starts it again. This uses raw system calls, because the
+ * interception libraries replace open() and dprintf(), and must not be entered again from here. */
 void
 invariant_failed(const char *file, int line, const char *condition)
 {

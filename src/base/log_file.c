@@ -1,4 +1,7 @@
-/* See log_file.h. The descriptor keeps its number, so threads that are logging need no lock. */
+/*
+ * Opens and reopens a daemon's log file, and writes it from a background thread (log_file.h). The
+ * descriptor keeps its number when the file is reopened, so threads that are logging need no lock.
+ */
 #define LOG_FACILITY "daos"
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #ifndef BASE_LOG_FILE_H
 #define BASE_LOG_FILE_H
 
-/* Log lines are appended to this file from now on. path must stay. 0 or -errno. */
+/* Append the log's lines to this file from now on. `path` must stay valid. Returns 0 or -errno. */
 int log_file_open(const char *path);
 /* Open that path again, if there is one. After a failure the lines go on to the old file, and one
  * of them says why. */

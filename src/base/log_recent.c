@@ -8,7 +8,7 @@
 static struct {
 	pthread_mutex_t lock;
 	bool (*wanted)(const struct log_rec *rec);
-	uint64_t nr; /* ever kept */
+	uint64_t nr; /* how many messages have ever been kept */
 	struct log_recent ring[LOG_RECENT_NR];
 } recent = {.lock = PTHREAD_MUTEX_INITIALIZER};
 

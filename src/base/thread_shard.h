@@ -1,4 +1,7 @@
-/* What all threads would change in one place is kept in several, of which each thread uses one. */
+/*
+ * Avoids contention on data that all threads would otherwise change in one place. The data is split
+ * into shards, and each thread uses one of them.
+ */
 #ifndef BASE_THREAD_SHARD_H
 #define BASE_THREAD_SHARD_H
 

@@ -1,4 +1,7 @@
-/* Units of time. The name has the unit and what it is counted in, so 5 * MS_NS is 5 ms in ns. */
+/*
+ * Units of time. Each name has a unit, and then the unit in which it is counted. So 5 * MS_NS is 5
+ * ms in nanoseconds.
+ */
 #ifndef BASE_TIME_UNITS_H
 #define BASE_TIME_UNITS_H
 

@@ -1,5 +1,7 @@
-/* The user and the job for which a request is made, if they are not those of its handle. They
- * decide shares and limits, and no rights. */
+/*
+ * The user and the job for which a request is made, if they are not those of its handle, as in a
+ * mount that several users share. They affect fair sharing and rate limits, but give no rights.
+ */
 #ifndef PROTO_CALLER_H
 #define PROTO_CALLER_H
 
@@ -11,10 +13,10 @@ enum { CALLER_NAME_LEN = 27, CALLER_JOB_LEN = 64 };
 enum caller_urgency { CALLER_ORDINARY, CALLER_PRESSING, CALLER_IMMEDIATE };
 
 struct obj_caller {
-	uint32_t user;              /* the upper half of cap_who(); 0: that of the handle */
-	char name[CALLER_NAME_LEN]; /* for display: its beginning, without a final zero if it is
-				       full */
-	uint8_t urgency;
+	uint32_t user; /* the upper half of cap_who(); 0: that of the handle */
+	/* The user's name, for display. A long one is cut, and then has no final zero. */
+	char name[CALLER_NAME_LEN];
+	uint8_t urgency;               /* enum caller_urgency */
 	uint32_t job;                  /* the lower half of cap_who(); 0: none */
 	char job_name[CALLER_JOB_LEN]; /* like name */
 };

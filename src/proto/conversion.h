@@ -12,7 +12,8 @@
 	"the system or a pool lacks the features of release 10.0.0; run release " RELEASE_NAME     \
 	" on all servers, and convert it with 'dmg system upgrade', which cannot be undone"
 
-/* It takes what is below level 10, and the commands that raise it. */
+/* A refusal of a rolling restart. Its two arguments are the list of what is below level 10, and the
+ * commands that raise it. */
 #define ROLLING_REFUSAL_FORMAT                                                                     \
 	"release " RELEASE_NAME                                                                    \
 	" cannot take over these while they run, because they are below level 10: %s; "            \

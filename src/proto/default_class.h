@@ -13,7 +13,8 @@
 enum class_rule {
 	CLASS_RULE_8, /* up to release 8: EC_4P3 needs ten fault domains */
 	CLASS_RULE_9,
-	CLASS_RULE_10, /* X leaves no target out if the class needs every fault domain */
+	/* A class with X groups leaves no target out if it needs every fault domain. */
+	CLASS_RULE_10,
 	CLASS_RULE_NEWEST = CLASS_RULE_10,
 };
 

@@ -1,6 +1,6 @@
 /*
- * What a request about a directory entry tells the target's table of delegations, at no further
- * cost (server/object/delegation/README.md).
+ * A note rides on a request about a directory entry, and tells the target's table of delegations
+ * something that would otherwise need a request of its own (server/object/delegation/README.md).
  */
 #ifndef PROTO_DELEG_NOTE_H
 #define PROTO_DELEG_NOTE_H

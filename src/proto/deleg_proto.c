@@ -1,4 +1,4 @@
-/* The messages of OPC_OBJ_DELEG. */
+/* Encodes and decodes the requests and replies of OPC_OBJ_DELEG (deleg_proto.h). */
 #include "proto/deleg_proto.h"
 
 #include <daos_errno.h>

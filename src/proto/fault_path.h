@@ -1,5 +1,5 @@
 /*
- * Fault paths such as "/room1/rack2/node3" form a tree. The whole path names a node. The rest
+ * Fault paths such as "/room1/rack2/node3" form a tree. The whole path names a node. The path
  * without its last part names a rack, and a node with a path of one part is a rack of its own.
  */
 #ifndef PROTO_FAULT_PATH_H

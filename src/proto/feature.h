@@ -65,8 +65,8 @@ uint32_t features_layout(uint64_t features);
 
 /* Return what this program states. The result must not be changed or freed. */
 Mgmt__Release *release_own(void);
-/* Return what a peer has stated; NULL if it has stated nothing. The name is printable and
- * bounded. */
+/* Return the features and the name that a peer has stated. `release` is NULL if it has stated
+ * nothing. The name is printable and bounded. */
 uint64_t release_features(const Mgmt__Release *release);
 const char *release_name(const Mgmt__Release *release);
 

@@ -1,4 +1,7 @@
-/* A target's fill: the percentage in use of its fuller tier in one pool (client/pool/fills.h). */
+/*
+ * A target's fill is how full it is, in percent: the used part of its fuller tier in one pool.
+ * Clients avoid full targets for new files (client/pool/fills.h).
+ */
 #ifndef PROTO_FILL_DEFS_H
 #define PROTO_FILL_DEFS_H
 
@@ -6,11 +9,12 @@
 
 enum {
 	FILL_UNKNOWN = 0, /* an empty target has 1 */
-	FILL_LOW = 40,    /* nobody avoids a target below this */
+	FILL_LOW = 40,    /* clients do not avoid a target below this */
 	FILL_FULL = 100,
 };
 
-/* By how much is a target too full for new files? The margin shrinks with the pool's room. */
+/* Return by how many points a target is too full for new files, compared with the mean of its pool,
+ * or 0. The fuller the pool, the smaller the tolerated difference. */
 static inline uint32_t
 fill_excess(uint32_t fill, uint32_t mean)
 {

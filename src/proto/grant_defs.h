@@ -21,11 +21,12 @@ struct grant_amount {
 	uint64_t of[GRANT_UNIT_NR];
 };
 
-/* It replaces what the session has reserved on the target for one project. */
+/* A session's request for a grant. It replaces what the session has reserved on the target for one
+ * project. */
 struct grant_ask {
 	uint64_t seq;               /* ascending in a session, so a late request changes nothing */
 	struct grant_amount keep;   /* for changes that are delayed already */
-	struct grant_amount unused; /* of the last grant; the rest of that has been stored */
+	struct grant_amount unused; /* what is left of the last grant; the rest has been stored */
 	struct grant_amount want;   /* for further changes; the answer is at most this */
 };
 

@@ -1,4 +1,4 @@
-/* Numbers and words of health.proto. */
+/* Constants of the health reports, and the names of the severities in health.proto. */
 #ifndef PROTO_HEALTH_DEFS_H
 #define PROTO_HEALTH_DEFS_H
 

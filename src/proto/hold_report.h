@@ -1,5 +1,6 @@
 /*
- * Which processes of a shared connection have ended.
+ * The report by which an agent tells the service which processes of a shared connection have ended.
+ * A hold is one process's use of a handle.
  *
  * The agent numbers the holds of each handle from 1 on. A process that shares a handle adds its
  * number to its token (proto/object/use_proto.h), and each renewal of the node's lease reports the
@@ -19,12 +20,13 @@
 
 enum {
 	HOLD_NUMBER_MAX = (1 << 15) - 1,
-	TOKEN_HOLD_SHIFT = 48, /* a token has the number there, by exclusive or */
+	TOKEN_HOLD_SHIFT = 48, /* a token has the hold's number XORed in from this bit on */
 	HOLD_HEAD_BYTES = sizeof(uuid_t) + 2,
 	HOLD_REPORT_BYTES = 16 << 10, /* at most */
 };
 
-/* The report may be malformed. */
+/* Tell whether the report says that this hold of a handle has ended. The report may be
+ * malformed. */
 static inline bool
 hold_has_ended(const uint8_t *report, size_t len, const uuid_t handle, uint32_t number)
 {

@@ -29,7 +29,7 @@
 #define DTX_AGE_MS (LEASE_MS * 10 / 3)
 /* The updates that a rank has missed began at most this long before the service last heard it. */
 #define MS_LACKS_MS (2 * DTX_AGE_MS)
-/* The rank itself uses the same bound. */
+/* The same bound, as the rank itself uses it. */
 #define WHOLE_BEFORE_MS MS_LACKS_MS
 
 _Static_assert(2 * HEARTBEAT_MS + HEARTBEAT_DEADLINE_MS < LEASE_MS,
@@ -51,7 +51,8 @@ _Static_assert(MS_LACKS_MS > LEASE_EXPIRED_MS(DTX_AGE_MS),
 #define DIR_THERE_MS (AGG_SETTLED_MS / 2)
 /* A client notices when the servers' time steps forward by more than this. */
 #define DIR_STEP_MS (AGG_SETTLED_MS / 6)
-/* It checks the directory again if the creation ends later than this after it last saw that. */
+/* The client checks the directory again if its creation of a name ends later than this after it
+ * last saw the directory. */
 #define DIR_REMEMBERED_MS (AGG_SETTLED_MS - DIR_STEP_MS)
 
 _Static_assert(AGG_SETTLED_MS > LEASE_EXPIRED_MS(AGG_SILENT_MS + MS_LACKS_MS),
@@ -104,13 +105,14 @@ _Static_assert(SESSION_SILENT_MS > 2 * NODE_RENEW_MAX_MS, "a session survives on
 #define DIR_WRITES_UNKNOWN_MS (DELEG_DIR_WRITE_MS + LEASE_MS)
 /* A target that may have lost open delegations gives their holders this long to ask again. */
 #define DELEG_REOPEN_MS (5 * DELEG_LEASE_MS)
-/* A mount uses no delegation for longer after its last report to the service. */
+/* A mount stops using its delegations this long after its last report to the service. */
 #define DELEG_REPORT_MS (DELEG_LEASE_MS * 10 / 3)
 /* A holder that is awake reports within this time. */
 #define DELEG_REPORT_GAP_MS (DELEG_REPORT_MS / 2 + HEARTBEAT_MS)
 /* The service names the holders that a failure may concern for this long. */
 #define DELEG_SETTLED_MS (SESSION_SILENT_MS + LEASE_MS + HEARTBEAT_DEADLINE_MS)
-/* It allows this long for the way of a target's question, which names a time by its age. */
+/* The service allows this long for the transit of a target's question, which names a time by its
+ * age. */
 #define DELEG_TRANSIT_MS (LEASE_MS / 15)
 /* A client that has changed a name stores the directory's time within this. */
 #define STAMP_LATE_MS (DELEG_LEASE_MS / 3)

@@ -7,8 +7,8 @@
 enum {
 	MEMORY_ENGINE_BYTES = 16 << 20, /* the program and its services */
 	MEMORY_TARGET_BYTES = 32 << 20, /* a busy target's requests, log buffers and rebuild */
-	MEMORY_CACHES_LEAST = 16 << 20, /* of a target */
-	MEMORY_POOL_BYTES = 4 << 20,    /* the least of a target's share that a busy pool takes */
+	MEMORY_CACHES_LEAST = 16 << 20, /* the least for a target's caches */
+	MEMORY_POOL_BYTES = 4 << 20,    /* the least that a busy pool takes on each target */
 };
 
 /* Return the budget that leaves each target cache_bytes for its caches. */

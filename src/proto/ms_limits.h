@@ -1,4 +1,7 @@
-/* What the management service carries (server/mgmt/leader/record_limit.c). */
+/*
+ * The limits on the number of pools and on the size of the management service's records
+ * (server/mgmt/leader/record_limit.c).
+ */
 #ifndef PROTO_MS_LIMITS_H
 #define PROTO_MS_LIMITS_H
 

@@ -1,6 +1,6 @@
 /*
- * The session by which a mount says that it has open files, and its reports.
- * server/object/delegation/README.md explains them.
+ * A mount has a special session by which it tells the service that it has open files. These are
+ * that session's flag and its reports. server/object/delegation/README.md explains them.
  */
 #ifndef PROTO_OPENS_DEFS_H
 #define PROTO_OPENS_DEFS_H
@@ -11,7 +11,8 @@
 
 #define SESSION_OF_OPENS (1ull << 3)
 
-/* Every other session has one of SESSION_KINDS or SESSION_UNREPORTED. */
+/* Tell whether a session is that special one. Every other session has one of SESSION_KINDS or
+ * SESSION_UNREPORTED. */
 static inline bool
 session_is_of_opens(uint64_t id)
 {

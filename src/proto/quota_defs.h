@@ -1,4 +1,7 @@
-/* Numbers in the messages of quota.proto. */
+/*
+ * The constants of the messages about usage and quotas (quota.proto), and helpers for their
+ * amounts.
+ */
 #ifndef PROTO_QUOTA_DEFS_H
 #define PROTO_QUOTA_DEFS_H
 
@@ -7,7 +10,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/quota.pb-c.h"
 
-/* Stored. */
+/* What a limit applies to. These numbers are stored. */
 enum quota_kind {
 	QUOTA_CONTAINER = 1,
 	QUOTA_PROJECT = 2,
@@ -25,7 +28,7 @@ enum quota_unit { QUOTA_BYTES, QUOTA_FILES, QUOTA_UNIT_NR };
 enum {
 	QUOTA_NAME_MAX = 1024,
 	QUOTA_LIMIT_NR_MAX = 16384,  /* of one pool's owners, or of one container's projects */
-	QUOTA_USER_LEASE_MS = 30000, /* for which a client may remember a user's project */
+	QUOTA_USER_LEASE_MS = 30000, /* how long a client may remember a user's project */
 	HANDLE_JOB_MAX = 64,
 	ROUND_TERM_SHIFT = 40, /* a round's number has the leader's term from this bit on */
 };
@@ -39,7 +42,8 @@ quota_kind_name(uint32_t kind)
 	return names[kind <= QUOTA_DEFAULT_USER ? kind : 0];
 }
 
-/* Does what a target stores count? Not if it has left the layout and serves nothing. */
+/* Tell whether a target's data counts as usage. It does not if the target has left the layout and
+ * serves nothing. */
 static inline bool
 quota_target_counts(uint32_t role, uint32_t state)
 {

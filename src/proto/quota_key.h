@@ -1,4 +1,7 @@
-/* The name of an account: a container, or a project in one. */
+/*
+ * The key of an account, and hash tables with such keys. An account is what a quota counts: a
+ * container, or a project directory in one.
+ */
 #ifndef PROTO_QUOTA_KEY_H
 #define PROTO_QUOTA_KEY_H
 

@@ -1,8 +1,10 @@
 /*
- * A rollback has its container to itself (server/mgmt/clients/svc_rollback.c).
+ * A rollback of a container to a snapshot needs exclusive use of it
+ * (server/mgmt/clients/svc_rollback.c).
  *
- * While a container has the mark of a rollback, the service answers -DER_ROLLING_BACK to every open
- * of its present state and to every new snapshot, and keeps the snapshot that the mark names.
+ * While PROP_CO_ROLLBACK is set, the service answers -DER_ROLLING_BACK to every open of the
+ * container's present state and to every new snapshot. It also keeps the snapshot that the property
+ * names.
  */
 #ifndef PROTO_ROLLBACK_H
 #define PROTO_ROLLBACK_H
@@ -12,7 +14,7 @@
 
 #define DER_ROLLING_BACK DER_INPROGRESS
 
-/* The mark: the snapshot of a rollback that has begun and not ended, or 0. */
+/* The snapshot of a rollback that has begun and not ended, or 0. */
 #define PROP_CO_ROLLBACK (DAOS_PROP_CO_MIN + 59)
 
 /* A flag of daos_cont_open() and of the service's handles: the handle does not use the present

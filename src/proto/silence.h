@@ -1,4 +1,7 @@
-/* How the answer to a heartbeat names the pools that count on a silent rank. */
+/*
+ * The answer to a heartbeat names the pools that have a silent rank, so that the engines keep the
+ * old versions which that rank may need. It names them by a hash.
+ */
 #ifndef PROTO_SILENCE_H
 #define PROTO_SILENCE_H
 
@@ -7,7 +10,8 @@
 #include <string.h>
 #include <uuid/uuid.h>
 
-enum { SILENT_POOLS_MAX = 256 }; /* with more, all pools keep their history */
+/* The most pools in one answer. If there are more, all pools keep their history. */
+enum { SILENT_POOLS_MAX = 256 };
 
 /* Return a hash of the pool's uuid. A collision only makes two pools keep history for each
  * other. */

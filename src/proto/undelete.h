@@ -1,4 +1,6 @@
-/* Properties that DAOS does not have, such as protect. Their numbers are stored. */
+/*
+ * The properties that the original DAOS does not have, such as `protect`. Their numbers are stored.
+ */
 #ifndef PROTO_UNDELETE_H
 #define PROTO_UNDELETE_H
 
@@ -8,8 +10,8 @@
 /* What a user creates counts for that user's quota (server/quota/README.md). */
 #define PROP_CO_USER_DIRECTORIES (DAOS_PROP_CO_MIN + 54)
 
-/* Those of pools also lie above DAOS_PROP_CO_MAX, because clients hide only such numbers from a
- * program that asks for all properties. */
+/* The first such property of pools. These also lie above DAOS_PROP_CO_MAX, because clients hide
+ * only such numbers from a program that asks for all properties. */
 #define PROP_PO_OWN_MIN        (DAOS_PROP_CO_MIN + 60)
 #define PROP_PO_KEEP_DESTROYED PROP_PO_OWN_MIN /* in seconds; 0: off */
 #define PROP_PO_PROTECT        (PROP_PO_OWN_MIN + 1)

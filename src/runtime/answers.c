@@ -1,4 +1,4 @@
-/* Shared answers: see answers.h. */
+/* A cache of answers to costly questions, which lets coroutines share one fetch (answers.h). */
 #include "runtime/answers.h"
 
 #include <stdlib.h>
@@ -21,7 +21,7 @@ struct answers {
 struct entry {
 	struct hnode node;
 	struct list link;
-	struct answer answer; /* of the last fetch that has ended, like the next three */
+	struct answer answer; /* this and the next three are from the last fetch that has ended */
 	uint64_t version;
 	int rc;
 	bool valid;

@@ -1,6 +1,7 @@
 /*
- * Answers that the coroutines of one xstream share. Many of them ask the same costly question. One
- * fetches the answer, and the others take it if it is recent enough for them.
+ * A cache of answers to costly questions, for the coroutines of one xstream. Often many of them ask
+ * the same question. One fetches the answer, and the others take it if it is recent enough for
+ * them.
  *
  * The invariant: a caller gets only the result of a fetch that began at or after its since_ns, and
  * for at least its version. With since_ns = now, sharing therefore cannot be observed. At most one
@@ -30,7 +31,8 @@ struct question {
 	uint64_t version;
 	uint64_t since_ns;
 	uint64_t deadline_ns; /* of the wait for another's fetch; 0: none */
-	/* Sets data and len, which are freed whatever the result. */
+	/* Fetch a new answer, and set its data and len. The cache frees the data, whatever the
+	 * result. */
 	int co_fn (*fetch)(void *arg, struct answer *answer);
 	void *arg;
 };

@@ -1,4 +1,7 @@
-/* See co_share.h. Everything lives on the callers' stacks. */
+/*
+ * Lets coroutines that ask the same question share one run of it (co_share.h). One caller makes the
+ * run, and its followers wait for the answer. All state is on the callers' stacks.
+ */
 #include "runtime/co_share.h"
 
 #include <string.h>

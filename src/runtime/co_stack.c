@@ -1,5 +1,5 @@
 /*
- * The stacks of coroutines. Each has a guard page below it.
+ * Allocates the stacks of coroutines. Each has a guard page below it.
  *
  * Before Linux 6.13 a guard page that faults splits the mapping, so such a stack takes two of the
  * process's vm.max_map_count. Beyond co_stacks_limit(), stacks come from slabs, which take one
@@ -37,7 +37,7 @@ static _Atomic uint64_t split_nr, split_max = UINT64_MAX;
 
 static struct {
 	pthread_mutex_t lock;
-	size_t map_size; /* of all their stacks; 0: there is no slab yet */
+	size_t map_size; /* of each stack in the slabs; 0: there is no slab yet */
 	uint8_t **free;
 	size_t free_nr, nr;
 } slabs = {.lock = PTHREAD_MUTEX_INITIALIZER};

@@ -1,4 +1,7 @@
-/* See fair.h. A flow is a node of the tree, and exists while it has waiters below it. */
+/*
+ * A fair queue (fair.h), kept as a tree of flows. Each flow is a class, a pool, a user or a job,
+ * and exists only while it has waiters below it.
+ */
 #include "runtime/fair.h"
 
 #include <stdlib.h>
@@ -175,8 +178,9 @@ class_quantum(uint64_t owner)
 	return (uint64_t)QUANTUM * fair_pct(owner) / (100 - fair_pct(owner));
 }
 
-/* The waiter that the first flows of all levels lead to is next, if each of them can pay for it or
- * has no sibling. Otherwise the lowest that cannot gets a quantum, and passes the turn on. */
+/* Follow the first flow of each level down to a waiter. It is next if each of those flows has
+ * enough credit for it, or has no sibling. Otherwise the lowest flow that lacks credit gets a
+ * quantum, and moves behind its siblings. */
 struct fair_waiter *
 fair_next(struct fair_queue *q)
 {

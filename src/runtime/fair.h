@@ -1,6 +1,7 @@
 /*
- * A fair queue: deficit round robin (Shreedhar and Varghese, 1995) on four levels. Classes of work
- * share by their weights. Within a class the pools get equal parts, within a pool the users, and
+ * A fair queue: deficit round robin (Shreedhar and Varghese, 1995) on four levels. Each waiter has
+ * an owner, which is a number that names its class of work, pool, user and job. The classes are
+ * served by their weights. Within a class the pools get equal parts, within a pool the users, and
  * within a user the jobs. The waiters of one job keep their order.
  *
  * Invariant: among siblings that keep waiting, the costs that were served differ by at most one
@@ -28,7 +29,8 @@ enum fair_class {
 };
 enum fair_level { FAIR_CLASS, FAIR_POOL, FAIR_USER, FAIR_JOB, FAIR_LEVEL_NR };
 enum {
-	FAIR_REQUEST_COST = 64 << 10, /* a request costs this much, and one for each of its bytes */
+	/* The fixed cost of a request; each of its bytes costs 1 more. */
+	FAIR_REQUEST_COST = 64 << 10,
 	FAIR_REBUILD_PCT = 25,
 	/* Background work that has waited so long counts as FAIR_SYSTEM, and so meets its
 	   deadlines. */
@@ -70,13 +72,13 @@ fair_is_background(uint64_t owner)
 	return fair_class_of(owner) >= FAIR_REBUILD;
 }
 
-/* Return the part of the owner's class in what it and the clients get together. */
+/* Return the percentage that the owner's class gets when it competes only with the clients. */
 uint32_t fair_pct(uint64_t owner);
 /* Return how long the coroutines of a background class have run. */
 uint64_t fair_run_ns(const struct xs *xs, enum fair_class class);
 
-/* Return what the owners below one node of that level have in common. It is unique among all
- * levels. */
+/* Return a key for the owner's class, pool, user or job, as `level` says. Keys of different levels
+ * never collide. */
 uint64_t fair_prefix(uint64_t owner, enum fair_level level);
 
 /* Return the owner for which the coroutine works; on a server that is co_local(). It is a number
@@ -123,8 +125,8 @@ fair_empty(const struct fair_queue *q)
 
 /* Does this job, or this fair_prefix(), have a waiter? */
 bool fair_has(const struct fair_queue *q, uint64_t owner);
-/* Queue a waiter. Without memory for its owner, the waiter joins the job that is next. False: there
- * is none. */
+/* Queue a waiter. If there is no memory for its owner, the waiter joins the job that is served
+ * next. Returns false if that fails too, because the queue is empty. */
 bool fair_push(struct fair_queue *q, struct fair_waiter *w);
 /* Wait until w is served. -DER_TIMEDOUT: the deadline (0 = none) came first, and w has left the
  * queue. */

@@ -109,7 +109,7 @@ idle_pop(struct io_threads *all)
 	return t;
 }
 
-/* NULL: the xstream has no thread and cannot start one. */
+/* Take an idle thread or start one. NULL: the xstream has no thread and cannot start one. */
 static struct io_thread *co_fn
 thread_get(struct xs *xs)
 {

@@ -1,4 +1,7 @@
-/* See pinnable.h. */
+/*
+ * Tracks the memory that the network may keep registered, and tells the network before any of it is
+ * given back (pinnable.h).
+ */
 #include "runtime/pinnable.h"
 
 #include "runtime/xs_internal.h"

@@ -1,4 +1,6 @@
-/* The one type of the simulator (tests/doubles) that an xstream embeds. */
+/*
+ * The simulator's timed event (tests/doubles). It is declared here because an xstream embeds one.
+ */
 #ifndef RUNTIME_SIM_EVENT_H
 #define RUNTIME_SIM_EVENT_H
 

@@ -1,4 +1,4 @@
-/* The system time as an env: see system_clock.h. */
+/* Implements the system time as a struct env that wraps the machine's own (system_clock.h). */
 #include "runtime/system_clock.h"
 
 #include <string.h>

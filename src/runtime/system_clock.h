@@ -23,15 +23,15 @@
 
 enum {
 	SYSTEM_CLOCK_NEAR_MS = 200,
-	SYSTEM_CLOCK_STEPS = 4, /* that are remembered apart; older ones are added up */
+	SYSTEM_CLOCK_STEPS = 4, /* this many steps are remembered singly; older ones are added up */
 };
 
 enum system_clock_mode {
-	SYSTEM_CLOCK_UNSET, /* it only is not behind anything that is stored here */
+	SYSTEM_CLOCK_UNSET, /* not set yet, but no earlier than anything that this engine stores */
 	SYSTEM_CLOCK_SET,   /* by the management service */
 };
 
-/* The system time has moved forward at once. */
+/* A step is a sudden move of the system time forward. */
 struct clock_step {
 	uint64_t ago_ms;
 	uint64_t size_ns;
@@ -60,9 +60,9 @@ struct system_clock *system_clock_of(const struct env *env);
 uint64_t system_clock_ns(const struct system_clock *clock);
 void system_clock_set(struct system_clock *clock, uint64_t time_ns);
 void system_clock_set_mode(struct system_clock *clock, enum system_clock_mode mode);
-/* Set it forward, and remember the step. */
+/* Move the clock forward to time_ns, and remember the step. */
 void system_clock_step(struct system_clock *clock, uint64_t time_ns);
-/* Returns how many. */
+/* List the steps of the last within_ms, and return their number. */
 uint32_t system_clock_steps(struct system_clock *clock, uint64_t within_ms,
 			    struct clock_step ret_steps[SYSTEM_CLOCK_STEPS]);
 void system_clock_set_steps(struct system_clock *clock, const struct clock_step *steps,
@@ -73,8 +73,8 @@ void system_clock_set_steps(struct system_clock *clock, const struct clock_step 
 /* Return the machine's own wall clock. */
 uint64_t env_machine_ns(const struct env *env);
 /*
- * env_real_ns() without the steps of the last within_ms. Whoever needs the epoch of a moment some
- * seconds ago subtracts them from this, because a step would make young epochs look old.
+ * Return env_real_ns() without the steps of the last within_ms. To get the epoch of a moment some
+ * seconds ago, subtract the seconds from this. Otherwise a step would make young epochs look old.
  */
 uint64_t env_unstepped_ns(const struct env *env, uint64_t within_ms);
 

@@ -1,4 +1,7 @@
-/* See watch.h. The other descriptors of the set only end a sleep, and have no pointer. */
+/*
+ * Adds descriptors to the event loop's epoll set, and calls their watches (watch.h). The other
+ * descriptors in that set only end a sleep, and have a NULL pointer in their event.
+ */
 #include "runtime/watch.h"
 
 #include <errno.h>

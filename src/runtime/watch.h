@@ -1,7 +1,7 @@
 /*
- * Descriptors in the loop's own epoll set, for an event source that has many. The call in which the
- * loop sleeps then also says which of them are ready. A set of the source's own would cost a second
- * system call for each wake-up. The simulator has no descriptors.
+ * Lets an event source with many descriptors add them to the event loop's own epoll set. The system
+ * call in which the loop sleeps then also says which of them are ready. A separate epoll set would
+ * cost a second system call for each wake-up. The simulator has no descriptors.
  */
 #ifndef RUNTIME_WATCH_H
 #define RUNTIME_WATCH_H
@@ -9,7 +9,8 @@
 #include "runtime/xs.h"
 
 struct xs_watch {
-	/* Level-triggered, and now and then without a cause. Must not yield. */
+	/* Called while the descriptor is ready (level-triggered), and sometimes spuriously. Must
+	 * not yield. */
 	void (*ready)(struct xs_watch *watch, uint32_t epoll_events);
 };
 
@@ -17,7 +18,8 @@ int xs_watch_add(struct xs *xs, int fd, uint32_t epoll_events, struct xs_watch *
 void xs_watch_change(struct xs *xs, int fd, uint32_t epoll_events, struct xs_watch *watch);
 /* Stop watching fd. Call it before fd is closed. The watch may be freed at once. */
 void xs_watch_del(struct xs *xs, int fd, struct xs_watch *watch);
-/* Has the last sleep found some ready? xs_watches_poll() then makes no system call. */
+/* Tell whether the loop's last sleep has found ready descriptors. xs_watches_poll() then makes no
+ * system call. */
 bool xs_watches_woke(const struct xs *xs);
 /* Call the ready watches of all sources, and return their number. A source's poll() uses this. */
 uint32_t xs_watches_poll(struct xs *xs);

@@ -1,5 +1,6 @@
 /*
- * The workers of an xstream: see workers.h.
+ * Implements the workers of an xstream (workers.h). They are threads that take CPU-heavy jobs off
+ * its event loop.
  *
  * One mutex guards the queue of the jobs that have not begun, and nobody holds it during a job.
  */
@@ -22,7 +23,7 @@ constexpr uint32_t AUTO_MAX = 3;
 
 /* A coroutine in workers_call(). */
 struct waiter {
-	struct co *co; /* until the answer has arrived */
+	struct co *co; /* nullptr once the answer has arrived */
 	struct xs_msg answer;
 };
 
@@ -39,13 +40,16 @@ struct workers {
 	pthread_cond_t ended;  /* workers_finish() waits here */
 	struct list queue;
 	bool is_ending;
-	uint32_t nr, started_nr; /* only the xstream uses these */
+	/* The threads that were granted, and those that have been started. Only the xstream uses
+	 * these. */
+	uint32_t nr, started_nr;
 	struct worker threads[WORKERS_MAX];
 };
 
 /* --- the bound of the process --- */
 
-/* A child has none of its parent's workers, so the count holds for one fork generation. */
+/* The number of workers in the process. A child has none of its parent's workers, so the count
+ * holds only for one fork generation. */
 struct process_count {
 	uint32_t fork_gen, nr;
 };
@@ -91,7 +95,7 @@ job_run_locked(struct workers *w, struct workers_job *job)
 		return;
 	}
 	pthread_mutex_lock(&w->lock);
-	job->has_ended = true; /* likewise */
+	job->has_ended = true; /* here too, the job may be gone afterwards */
 	pthread_cond_signal(&w->ended);
 }
 
@@ -123,8 +127,9 @@ worker_main(void *arg)
 	return nullptr;
 }
 
-/* They inherit the caller's affinity. Their stacks have the default size, because the program's
- * thread-local variables lie there too. If a thread cannot start, the caller does its part. */
+/* Start the worker threads. They inherit the caller's affinity. Their stacks have the default size,
+ * because the program's thread-local variables lie there too. If a thread cannot start, the caller
+ * does its part of the work. */
 static void
 threads_start(struct workers *w)
 {
@@ -252,7 +257,7 @@ workers_help(struct workers *w)
 	return ran;
 }
 
-/* False: there are no workers, so the job has run in place. */
+/* Queue a job. Returns false if there are no workers, so that the job has run in place. */
 static bool
 job_start(struct workers_job *job)
 {
@@ -295,7 +300,7 @@ workers_finish(struct workers_job *job)
 {
 	struct workers *w = job->workers;
 
-	if (job->has_ended) /* its workers may be gone */
+	if (job->has_ended) /* its struct workers may have been freed */
 		return;
 	pthread_mutex_lock(&w->lock);
 	if (!list_empty(&job->link))

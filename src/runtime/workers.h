@@ -1,5 +1,6 @@
 /*
- * Workers: threads that compute for an xstream for a short time, such as one long call of a client.
+ * Worker threads take computation off an xstream for a short time, for example during one long call
+ * of a client.
  *
  * A job only reads and writes memory. It must not allocate, log, use a descriptor or touch the
  * xstream, because an interception library knows nothing of its thread.
@@ -16,7 +17,8 @@ constexpr uint32_t WORKERS_AUTO = UINT32_MAX;
 
 typedef void (*workers_fn_t)(void *arg);
 
-/* Its fields are private. It must stay in place until it has ended. */
+/* One piece of work for a worker. Its fields are private. It must stay in place until it has
+ * ended. */
 struct workers_job {
 	struct list link; /* in the queue, until it begins */
 	struct workers *workers;
@@ -43,8 +45,8 @@ void workers_end(struct xs *xs);
 /* Let a worker run fn(arg) while the loop goes on. Without workers, fn runs in place. The end of
  * the job does not wake the loop. */
 void workers_start(struct workers_job *job, workers_fn_t fn, void *arg);
-/* Say that work waits for the job. The loop then takes it when it has nothing else to do, unless a
- * worker has begun it. */
+/* Note that other work waits for this job. The loop then runs the job itself when it has nothing
+ * else to do, unless a worker has begun it. */
 void workers_await(struct workers_job *job);
 [[nodiscard]] bool workers_has_ended(const struct workers_job *job);
 /* Run the job if no worker has begun it, and return when it has ended. This does not yield. */

@@ -13,7 +13,7 @@
 
 enum { BLOCK_SIZES = 3 };
 
-/* It does not change while the gateway runs. */
+/* The gateway's settings, which do not change while it runs. */
 struct settings {
 	const char *pool, *system;
 	const char *domain;     /* NULL: no bucket is named by the Host header */

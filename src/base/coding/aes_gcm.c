@@ -1,4 +1,4 @@
-/* See aes_gcm.h. A struct aes_gcm is OpenSSL's context under another name. */
+/* AES-GCM by OpenSSL (aes_gcm.h). A struct aes_gcm is OpenSSL's context under another name. */
 #include "base/coding/aes_gcm.h"
 
 #include <limits.h>

@@ -1,4 +1,6 @@
-/* See base64.h. */
+/*
+ * Encodes and decodes base64 with OpenSSL, and refuses any text that is not canonical (base64.h).
+ */
 #include "base/coding/base64.h"
 
 #include <string.h>

@@ -1,6 +1,7 @@
 /*
- * A stripe is larger than a processor's cache. It is therefore encoded in slices across all cells,
- * and each checksum is taken right after the slice that completes its chunk.
+ * Computes a stripe's parity and checksums in one pass (stripe.h). A stripe is larger than a
+ * processor's cache. It is therefore encoded in slices across all cells, and each checksum is taken
+ * right after the slice that completes its chunk.
  */
 #include "base/coding/stripe.h"
 

@@ -1,4 +1,7 @@
-/* The parity of a stripe and the checksums of all its cells, in one pass over the data. */
+/*
+ * Computes the parity of an erasure-coded stripe and the checksums of all its cells, in one pass
+ * over the data.
+ */
 #ifndef BASE_STRIPE_H
 #define BASE_STRIPE_H
 
@@ -6,18 +9,18 @@
 #include "base/coding/ec.h"
 
 struct stripe_cell {
-	uint8_t *buf;         /* only parity is written */
-	uint64_t sum_bytes;   /* of buf that checksums cover; 0: none */
-	uint64_t first_bytes; /* under the first checksum, at most */
-	uint8_t *sums;        /* the result */
+	uint8_t *buf;         /* its bytes; only parity cells are written */
+	uint64_t sum_bytes;   /* how much of buf gets checksums; 0: none */
+	uint64_t first_bytes; /* the most bytes that the first checksum covers */
+	uint8_t *sums;        /* receives the checksums */
 };
 
 struct stripe {
 	const struct ec_code *code;
 	struct csum *csum;
-	uint32_t k, p;
+	uint32_t k, p; /* the numbers of data cells and of parity cells */
 	uint64_t cell_bytes;
-	uint64_t chunk_bytes; /* under each later checksum */
+	uint64_t chunk_bytes; /* the bytes that each later checksum covers */
 	struct stripe_cell cells[EC_CELL_MAX];
 };
 

@@ -14,10 +14,11 @@
 
 enum { OID_RECOVERY_SHIFT = 40, OID_SERIAL_LEAP_SHIFT = 24 };
 #define OID_LEAP ((1ull << OID_RECOVERY_SHIFT) + (1ull << OID_SERIAL_LEAP_SHIFT))
-/* A container's first loss of data takes its ids to where programs make up none. That is above
- * times in microseconds, and leaves their low 32 bits and the room for a project as they are. */
+/* A container's first loss of data advances its ids by this much, into a range where programs do
+ * not invent ids of their own. That range is above times in microseconds. The leap leaves the low
+ * 32 bits and the room for a project as they are. */
 #define OID_LOSS_LEAP (3072 * OID_LEAP)
-#define OID_UNREACHED (1ull << 52) /* it would take 1,024 recoveries more */
+#define OID_UNREACHED (1ull << 52) /* ids reach this only after 1,024 more recoveries */
 
 static inline uint64_t
 oid_serial(uint64_t lo)
@@ -33,7 +34,8 @@ oid_ino(daos_obj_id_t oid)
 	return oid.lo << 32 | (uint32_t)oid.hi;
 }
 
-/* Has the id room for a project? It has none if its serial number is too long or has wrapped. */
+/* Tell whether an id with this `lo` has room for a project number. It has none if its serial is too
+ * long or has wrapped. */
 static inline bool
 oid_fits_project(uint64_t lo)
 {
@@ -41,7 +43,8 @@ oid_fits_project(uint64_t lo)
 	       oid_serial(lo) >> OID_SERIAL_LEAP_SHIFT >= lo >> OID_RECOVERY_SHIFT;
 }
 
-/* Was the id allocated when the next `lo` was this one, or later? */
+/* Tell whether the id was allocated at or after the time when the container's next `lo` was this
+ * one. */
 static inline bool
 oid_is_from(daos_obj_id_t oid, uint64_t lo)
 {

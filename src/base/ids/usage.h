@@ -56,7 +56,8 @@ project_lo(uint64_t plain_lo, uint32_t project)
 	       plain_lo;
 }
 
-/* Does the object hold a user's stand-ins (client/dfs/FORMAT.md)? No file has a plain `lo` of 0. */
+/* Tell whether the object holds a user's stand-ins, which count files for that user's quota
+ * (client/dfs/FORMAT.md). No file has a plain `lo` of 0. */
 static inline bool
 usage_is_stand_ins(daos_obj_id_t oid)
 {

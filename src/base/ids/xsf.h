@@ -1,7 +1,8 @@
 /*
- * DAOS leaves the class RP_XSF in an id, which then does not say how many replicas the object has.
- * Here it has one more than its container's redundancy factor, and the client stores it under an id
- * whose redundancy code says so. No public class has those codes, so no two ids meet.
+ * Object ids of the class RP_XSF. In the original DAOS, such an id does not say how many replicas
+ * the object has. Here it has one more than its container's redundancy factor, and the client
+ * stores it under an id whose redundancy code says so. No public class has those codes, so a stored
+ * id never collides with a public one.
  */
 #ifndef BASE_IDS_XSF_H
 #define BASE_IDS_XSF_H
@@ -24,7 +25,8 @@ xsf_with_class(daos_obj_id_t oid, uint64_t code, uint64_t group_nr)
 	return oid;
 }
 
-/* Both return any other id as it is. */
+/* Convert between the public and the stored id of an RP_XSF object. Both functions return any other
+ * id as it is. */
 static inline daos_obj_id_t
 xsf_stored_id(daos_obj_id_t oid, uint32_t rd_fac)
 {

@@ -1,4 +1,7 @@
-/* See cgroup.h. Both versions of cgroups count. */
+/*
+ * Reads the memory and CPU limits of this process's control groups, in cgroup versions 1 and 2
+ * (cgroup.h).
+ */
 #include "base/os/cgroup.h"
 
 #include <limits.h>
@@ -7,9 +10,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define NO_LIMIT (1ULL << 62) /* version 1 shows a number above this */
+#define NO_LIMIT (1ULL << 62) /* version 1 shows "no limit" as a number above this */
 
-/* ret_second may be NULL. */
+/* Return the first number in a file, or UINT64_MAX. *ret_second gets the next one, unless it is
+ * NULL. */
 static uint64_t
 numbers_read(const char *path, uint64_t *ret_second)
 {
@@ -32,7 +36,7 @@ kernel_number(const char *path)
 	return numbers_read(path, NULL);
 }
 
-/* Gets the directory of a control group. */
+/* A callback that receives the directory of a control group. */
 typedef void (*group_fn_t)(void *arg, const char *dir, bool is_v2);
 
 static void
@@ -84,7 +88,7 @@ groups_visit(const char *root, const char *controller, group_fn_t fn, void *arg)
 		(void)fclose(f);
 }
 
-/* The first of the numbers in a file of a group; UINT64_MAX if it means no limit. */
+/* Return the first number in a file of a group, or UINT64_MAX if it means no limit. */
 static uint64_t
 group_numbers(const char *dir, const char *name, uint64_t *ret_second)
 {

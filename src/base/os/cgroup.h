@@ -11,7 +11,8 @@ struct cgroup_memory {
 
 /* Read the limit and the use from the kernel's files below root, which is "" outside of tests. */
 struct cgroup_memory cgroup_memory(const char *root);
-/* Read for how many whole cores they allow CPU time: at least 1, or UINT32_MAX without a limit. */
+/* Return how many whole cores of CPU time the control groups allow: at least 1, or UINT32_MAX
+ * without a limit. */
 uint32_t cgroup_cores(const char *root);
 /* Read the number in a file of the kernel. UINT64_MAX: the file is missing, or says "max". */
 uint64_t kernel_number(const char *path);

@@ -1,4 +1,7 @@
-/* See cores.h. */
+/*
+ * Counts the CPU cores that a thread may use, from its affinity, its control group and the
+ * machine's load (cores.h).
+ */
 #include "base/os/cores.h"
 
 #include <sched.h>
@@ -13,7 +16,7 @@
 uint32_t
 cores_allowed(void)
 {
-	cpu_set_t sets[8]; /* Linux supports 8,192 */
+	cpu_set_t sets[8]; /* Linux supports 8,192 CPUs */
 
 	return sched_getaffinity(0, sizeof(sets), sets) == 0 ? CPU_COUNT_S(sizeof(sets), sets) : 1;
 }

@@ -1,4 +1,4 @@
-/* See file_access.h. */
+/* Finds out who else can use a file, from its mode and its POSIX ACL (file_access.h). */
 #include "base/os/file_access.h"
 
 #include <linux/posix_acl.h>

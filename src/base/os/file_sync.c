@@ -1,4 +1,4 @@
-/* See file_sync.h. */
+/* Makes a file and its directory entry durable with fsync() (file_sync.h). */
 #include "base/os/file_sync.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Maps and clears memory in a way that is safe with any page size (vmem.h). */
 #include "base/os/vmem.h"
 
 #include <assert.h>

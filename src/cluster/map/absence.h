@@ -53,15 +53,15 @@ absence_unconfirmed(const struct absence *a)
 }
 
 /* How far the service may lower a target's lacks_from, so that its resync includes an older
- * attempt. ANY lowers it to the start only if the history is gone. The values are sent in
- * messages. */
+ * attempt. ABSENCE_COVER_ANY lowers it to the very first epoch only if the history is gone. The
+ * values are sent in messages. */
 enum absence_cover {
 	ABSENCE_COVER_ANY = 1,
 	ABSENCE_COVER_EVERYTHING = 2, /* to the start, because the attempt's history may be gone */
 	ABSENCE_COVER_ESTIMATE = 3,   /* not to the start, which would cost too much */
 };
 
-/* The need of a resyncing target for another absent target. A value n from 1 to
+/* A "need" says how a resyncing target depends on another absent target. A value n from 1 to
  * ABSENCE_TOLERATED_MAX means that the other may have writes that the target lacks, in groups that
  * tolerate at least n failures. These are the remaining values. */
 enum {

@@ -1,4 +1,7 @@
-/* What an object class is like without a pool map. Both functions return 0 for an unknown class. */
+/*
+ * The properties of an object class that do not depend on a pool map. Both functions return 0 for
+ * an unknown class.
+ */
 #ifndef CLUSTER_MAP_CLASS_SHAPE_H
 #define CLUSTER_MAP_CLASS_SHAPE_H
 

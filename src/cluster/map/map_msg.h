@@ -1,7 +1,7 @@
 /*
- * The message of a pool map.
+ * The compact forms of a pool map's message.
  *
- * Its targets are runs: one Mgmt.Target stands for itself and for `more` that follow it on its
+ * Targets are sent in runs: one Mgmt.Target stands for itself and for `more` that follow it on its
  * rank. A rank whose targets are all in the same state is thus one entry.
  *
  * A message with a base_version is a difference. It has the header of its own version, and the

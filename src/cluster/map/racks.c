@@ -1,11 +1,12 @@
 /*
- * Version 3 of placement: how many members of a group one rack may get (README.md).
+ * Decides, for version 3 of placement, how many members of a group one rack may get (README.md).
  *
- * A group takes one target from the ring (ring.c) at every stride, and the ring lists the targets
- * rack after rack. Each rack gets a window of at most `limit` strides, so no group has more members
- * there. A larger rack lists only some of its targets for each object. That shortens the ring, and
- * with it the stride. When a map is created, the first half of this file computes a plan for each
- * ring and size of groups, with the limit, the stride and the windows.
+ * A ring (ring.c) lists the targets rack after rack. A group takes targets from it at a fixed
+ * distance, the stride. The part of the ring that one rack gets is its window. It is at most
+ * `limit` strides long, so no group has more members there. A larger rack lists only some of its
+ * targets for each object. That shortens the ring, and with it the stride. When a map is created,
+ * the first half of this file computes a plan for each ring and size of groups, with the limit, the
+ * stride and the windows.
  *
  * The second half answers the queries of racks.h. Mostly they ask whether the limit is still met
  * after targets have left and their shards have been rebuilt elsewhere.
@@ -350,8 +351,10 @@ was_narrow(const struct rings *t, uint32_t last_ring, uint32_t group_size, uint3
 	return false;
 }
 
-/* pool_map_rack_narrow_survive() covers a class for as long as the rings show that it was narrow.
- */
+/* Return whether pool_map_rack_wide() must flag this class. That is so if a rack can have more than
+ * p members of a group, and the class was never narrow. A class is narrow if no rack has more
+ * members than it tolerates. pool_map_rack_narrow_survive() covers a class for as long as the rings
+ * show that it once was. */
 static bool
 needs_flag(const struct pool_map *layout, const struct oclass_shape *shape, uint32_t p)
 {

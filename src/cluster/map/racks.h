@@ -26,11 +26,14 @@ uint32_t pool_map_rack_usable_pct(const struct pool_map *map, uint32_t group_siz
  * loss of one rack and of down_nr further fault domains. */
 bool pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t tolerated,
 			    uint32_t down_nr, bool rank_level);
-/* A redundant class is wide if one rack may get more members than a group can lose, and otherwise
- * narrow. In a pool that ignores racks, no class is either. During a renewal, a class is wide if it
- * is so with the old seats or with the new ones. The result is 0 if its containers need no
- * flag: it is narrow, or the rings will go on showing that it was. Otherwise the result is
- * RACK_WIDENED for a class that was once narrow, and RACK_WIDE for any other. */
+/* Tell which flag a container needs before it stores an object of this class. A redundant class is
+ * "wide" if one rack may get more members than a group can lose, and otherwise "narrow". During a
+ * renewal, it is wide if it is so with the old seats or with the new ones. In a pool that ignores
+ * racks, no class is either.
+ *
+ * The result is 0 if no flag is needed: the class is narrow, or the placement's rings will go on
+ * showing that it once was. Otherwise it is RACK_WIDENED for a class that was once narrow, and
+ * RACK_WIDE for any other. */
 uint8_t pool_map_rack_wide(const struct pool_map *map, const struct oclass_shape *shape);
 /* Tell whether the planned renewal makes a class wide that was once narrow. */
 bool pool_map_rack_renewal_widens(const struct pool_map *map, bool rank_level);

@@ -37,11 +37,13 @@ enum { SHUFFLE_ROUNDS = 3, KEY_BITS = 21, SPARE_ATTEMPTS = 8, TOGETHER_NR = 2 };
 struct sample {
 	const struct rings *rings;
 	const struct ring_arc *arcs;
-	const struct rack_plan *plan; /* or NULL */
+	const struct rack_plan *plan; /* the plan for racks (racks.c), or NULL without racks */
 	uint64_t key;
 	uint32_t stride, length;
 	uint32_t start, lap;
-	uint32_t first_member; /* gets the target at `start`; it varies, to spread the parity */
+	/* The member that gets the target at `start`. It varies between groups, to spread the
+	 * parity. */
+	uint32_t first_member;
 };
 
 /* A target of a sample. */
@@ -270,10 +272,11 @@ struct rack_tally {
 	uint32_t rack_nr; /* 0: nobody has been counted yet */
 	uint32_t racks[2 * RACK_GROUP_MAX];
 	uint32_t counts[2 * RACK_GROUP_MAX];
-	uint8_t of_member[RACK_GROUP_MAX]; /* an index into both */
+	uint8_t of_member[RACK_GROUP_MAX]; /* for each member, its index into racks and counts */
 };
 
-/* A member's score is its rack's count, then 20 random bits, and then its number. */
+/* most_crowded() compares the members by a score. From the highest bits down, it has the count of
+ * the member's rack, 20 random bits, and the member's number. */
 enum { MEMBER_BITS = 5, MEMBER_MASK = 31, COUNT_SHIFT = 25, NOT_REPLACEABLE = INT32_MIN };
 
 /* Return the index of the rack, which is added if need be. */
@@ -282,7 +285,7 @@ tally_find(struct rack_tally *c, uint32_t rack)
 {
 	uint32_t i;
 
-	for (i = c->rack_nr; i-- > 0;) /* mostly it is the last one */
+	for (i = c->rack_nr; i-- > 0;) /* mostly the rack is the one that was added last */
 		if (c->racks[i] == rack)
 			return i;
 	i = c->rack_nr;
@@ -409,7 +412,8 @@ added_at(const struct ring_object *obj, const struct sample *s, const struct rin
 	return p.id;
 }
 
-/* An added target replaces the member in its own domain, or else any that is not replaced yet. */
+/* Apply an extension to the group's members in ids. An added target replaces the member in its own
+ * domain, or else any member that is not replaced yet. */
 static inline __attribute__((always_inline)) void
 extension_apply(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
 		uint32_t size, uint32_t *ids)

@@ -30,7 +30,7 @@ struct ring_arc {
 /* All targets that the pool had after its creation or after one extension, whatever their role. */
 struct ring {
 	uint32_t first_arc, arc_nr;
-	uint32_t grown_nr; /* the first so many arcs have new targets */
+	uint32_t grown_nr; /* this many arcs at its beginning have new targets */
 	uint32_t target_nr, dom_nr, largest_dom;
 	uint32_t shard_max; /* the largest object that may start on it */
 	uint32_t rack_nr;   /* 0 in version 2 */
@@ -40,7 +40,7 @@ struct ring {
 /* The section of a ring that one rack takes, up to the start of the next window. */
 struct rack_window {
 	uint32_t start;
-	uint32_t length; /* that the rack would take without a limit */
+	uint32_t length; /* the length that the rack would have without a limit */
 	uint32_t first_arc;
 };
 
@@ -48,7 +48,7 @@ enum { RACK_SECTOR_NR = 256 };
 
 /* One ring of version 3, for one size of groups. */
 struct rack_plan {
-	uint32_t limit; /* members in one rack */
+	uint32_t limit; /* the most members in one rack */
 	uint32_t stride, length;
 	uint32_t usable_pct;
 	uint64_t racks_per_target;         /* on average, in units of 2^-32 */
@@ -64,7 +64,7 @@ struct rings {
 	struct ring_arc *arcs;
 	uint32_t *first_span; /* of each domain */
 	struct ring_span *spans;
-	uint32_t *departed; /* the runs that have left the layout */
+	uint32_t *departed; /* the runs of targets that have left the layout */
 	uint32_t departed_nr;
 	uint32_t entered; /* the last ring whose extension has ended */
 	/* The first ring whose ranks differ in size, and its first new slot. If there is none, they
@@ -136,8 +136,8 @@ void ring_extend(struct ring_object obj, uint32_t *ids);
 /* Return a target that ring_group() gives to no group, for the shard that lost_slot gives up in the
  * departure seq. Callers count the attempt from 0. MAP_NO_TARGET: there is no further one. */
 uint32_t ring_spare(struct ring_object obj, uint32_t lost_slot, uint32_t seq, uint32_t attempt);
-/* Choose a replacement in the rank of found_id, when there is no spare. Each target of a lost rank
- * gets a different one, which spreads the load. */
+/* Choose a replacement in the rank of found_id, when ring_spare() has none. Each target of a lost
+ * rank gets a different one, which spreads the load. */
 uint32_t ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id);
 
 #endif

@@ -18,11 +18,12 @@
 #include "proto/feature.h"
 
 struct domain {
-	uint32_t number; /* in the map */
+	uint32_t number; /* the domain's number in the map */
 	uint32_t rack;
 	uint32_t first_slot, first_ring, first_size;
 	uint32_t span_nr, end_id;
-	uint32_t size, old_size; /* in the ring that is being made, and in the one before */
+	/* Its number of targets in the ring that is being made, and in the ring before that. */
+	uint32_t size, old_size;
 };
 
 struct builder {
@@ -31,7 +32,7 @@ struct builder {
 	struct rings *rings;
 	struct domain *doms;
 	uint32_t dom_nr;
-	uint32_t *sorted_idx; /* by a domain's number */
+	uint32_t *sorted_idx; /* by a domain's number, its index in doms */
 	uint32_t span_nr, arc_room, shard_max;
 };
 

@@ -29,10 +29,13 @@
 #include "base/mem.h"
 
 enum {
-	RANK_SLOTS_MIN = 128, /* of the smallest rank, unless the table has ENOUGH_SLOTS */
+	/* A table has enough rows to give the smallest rank so many slots, but stops growing at
+	 * ENOUGH_SLOTS. */
+	RANK_SLOTS_MIN = 128,
 	ENOUGH_SLOTS = 1 << 20,
-	ONE_SLOT = 256,           /* quotas and excesses count in 1/256 of a slot */
-	TOLERANCE = 2 * ONE_SLOT, /* no slot moves between older ranks for less */
+	ONE_SLOT = 256, /* quotas and excesses count in 1/256 of a slot */
+	/* No slot moves between older ranks for a difference of less than this. */
+	TOLERANCE = 2 * ONE_SLOT,
 	UNDERFULL_DRAWS = 16,
 	ANY_FULLER = INT32_MIN,
 };
@@ -55,10 +58,12 @@ struct table {
 
 struct rows {
 	struct table tables[RACK_GROUP_MAX + 1];
-	struct row_rank *ranks; /* by seat, and thus by ring */
+	struct row_rank *ranks; /* in the order of their seats, and thus by ring */
 	uint32_t rank_nr, dom_nr, rack_nr;
-	uint32_t *slots;      /* of all tables */
-	pthread_mutex_t lock; /* for filling a table; it guards the quotas and the rest */
+	uint32_t *slots; /* the memory of all tables' slots */
+	/* Held while a table is filled. It guards the ranks' quotas and the scratch arrays
+	 * below. */
+	pthread_mutex_t lock;
 	struct row_rank **list;
 	uint32_t *dom_size, *rack_length;
 };
@@ -71,7 +76,7 @@ struct filler {
 	uint32_t size, row_nr;
 	uint32_t ring, rank_nr;
 	uint32_t length;       /* of the ring */
-	uint32_t underfull_nr; /* in rows->list */
+	uint32_t underfull_nr; /* the ranks below their quota, which are in rows->list */
 	uint32_t cursor;
 	uint64_t random;
 };
@@ -272,7 +277,8 @@ rows_double(struct filler *f)
 	}
 }
 
-/* Steps of the golden ratio visit every row once, and spread evenly from the start. */
+/* Return the next row to look at. Steps of the golden ratio visit every row once, and spread evenly
+ * from the start. */
 static inline uint32_t *
 row_next(struct filler *f)
 {
@@ -547,7 +553,8 @@ row_ranks_list(const struct pool_map *map, enum map_level lvl, struct rows *rows
 	}
 }
 
-/* Nothing touches the slots of a table until an object needs it. */
+/* Allocate the slots of all tables. Their memory is not touched until an object needs that
+ * table. */
 static int
 slots_reserve(struct rows *rows)
 {

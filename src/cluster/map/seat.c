@@ -19,7 +19,8 @@ map_seat_of(struct map_seats seats, uint32_t rank, uint32_t first_id, uint32_t i
 	    uint64_t path_key)
 {
 	const struct map_seat *listed = map_seat_find(seats, rank);
-	/* Another rank may hold a seat that was made for this number or this host name. */
+	/* In a renewed layout the keys include in_ver, because another rank may hold a seat that
+	 * was made for this rank number or host name. */
 	const uint32_t rank_key = seats.nr > 0 ? (uint32_t)hash_combine(rank, in_ver) : rank;
 	const uint64_t key = seats.nr > 0 ? hash_combine(path_key, in_ver) : path_key;
 

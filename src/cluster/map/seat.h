@@ -15,7 +15,7 @@ struct map_seat {
 	/* The seats are ordered by these two. An in_ver of 0 means that the rank has no seat. */
 	uint32_t in_ver, first_id;
 	uint32_t rank_key, node_key[2]; /* placement hashes them instead of the rank and its path */
-	/* The seat's ring also takes objects with up to so many shards, because the pool had so
+	/* The seat's ring also takes objects with up to this many shards, because the pool had that
 	 * many targets when they were created. */
 	uint32_t shard_max;
 };

@@ -1,4 +1,4 @@
-/* The code that depends on the release of libraft. */
+/* Hides the differences between libraft's releases 0.15, 0.18 and 0.22 (rlib.h). */
 #include "cluster/raft/rlib.h"
 
 #include "base/list.h"
@@ -113,8 +113,9 @@ rlib_match_index(struct raft *raft, raft_id id)
 	return 0;
 }
 
-/* 0.15 tries to commit only the leader's last stored entry. Steady proposals keep that one ahead of
- * slower followers, so the leader pretends for a moment that it has stored no more than they. */
+/* libraft 0.15 tries to commit only the leader's last stored entry. Steady proposals keep that
+ * entry ahead of slower followers, so the leader pretends for a moment that it has stored no more
+ * than this follower. */
 void
 rlib_recv_result(struct raft *raft, raft_io_recv_cb recv, struct raft_message *msg)
 {

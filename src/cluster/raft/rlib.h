@@ -40,7 +40,8 @@ void rlib_complete_requests(struct raft *raft);
 /* Return the value by which a state machine says that it cannot give a snapshot now. */
 int rlib_snapshot_refuse(struct raft *raft);
 
-/* Return the log index of the configuration that libraft takes for the last committed one. */
+/* Return a pointer to the log index of the configuration that libraft regards as the last committed
+ * one. */
 raft_index *rlib_committed_index(struct raft *raft);
 /* Return libraft's copy of the committed configuration, or NULL if it keeps none. */
 struct raft_configuration *rlib_committed_conf(struct raft *raft);

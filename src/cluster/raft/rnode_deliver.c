@@ -1,6 +1,6 @@
 /*
- * Handing a message to libraft. Some releases mishandle certain messages, so the replica drops
- * those as if they were lost, or corrects them first. The README lists the reasons.
+ * Hands a received message to libraft. Some releases of libraft mishandle certain messages, so the
+ * replica drops those as if they were lost, or corrects them first. The README lists the reasons.
  */
 #define LOG_FACILITY "raft"
 
@@ -50,7 +50,8 @@ is_useless(struct rnode *node, uint64_t from, const struct raft_message *msg)
 	}
 }
 
-/* A follower with 0.15 or 0.18 names its last entry in a rejection, even beyond the conflict. */
+/* Lower the last index in a rejection to the entry before the conflict. A follower with libraft
+ * 0.15 or 0.18 names its last entry there, even if that lies beyond the conflict. */
 static void
 rejection_limit(struct raft_message *msg)
 {
@@ -61,8 +62,9 @@ rejection_limit(struct raft_message *msg)
 		res->last_log_index = res->rejected - 1;
 }
 
-/* libraft takes entries from index 1 on for new if a snapshot has replaced them, and appends them
- * to the end of its log. The snapshot is committed, so the sender's log has its last entry. */
+/* Turn a message with the entries from index 1 on into a heartbeat, if a snapshot has replaced
+ * those entries here. libraft would take them for new, and append them to the end of its log. The
+ * snapshot is committed, so the sender's log has its last entry. */
 static void
 compacted_skip(const struct rnode *node, struct raft_message *msg)
 {

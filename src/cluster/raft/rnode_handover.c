@@ -1,4 +1,7 @@
-/* Changes of leader that do not wait for an election timeout. */
+/*
+ * Changes the leader without waiting for an election timeout. A leader can hand over to a chosen
+ * replica, and followers that hear of their leader's death campaign at once.
+ */
 #include "cluster/raft/rnode_internal.h"
 
 /* The voters campaign one after the other, so that they do not split the vote. The first one waits
@@ -26,7 +29,8 @@ transfer_event(struct rnode *node, struct rnode_ev *ev)
 void co_fn
 rnode_hand_over(struct rnode *node, uint64_t id)
 {
-	/* 0.22 waits without end for a successor that has died. Closing ends the request. */
+	/* libraft 0.22 waits without end for a successor that has died, so this wait has a limit.
+	 * Closing the node ends libraft's request. */
 	uint64_t until_ns = xs_now_fresh_ns(node->xs) + 2000000ull * node->conf.election_ms;
 
 	if (!node->ready)

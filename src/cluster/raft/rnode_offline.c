@@ -1,4 +1,7 @@
-/* The storage of a replica that is not running: reading it, and making one from a given state. */
+/*
+ * Works on the storage of a replica that is not running. It reads the stored state, creates storage
+ * from a given state, or erases it.
+ */
 #include <stdlib.h>
 #include <string.h>
 

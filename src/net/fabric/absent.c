@@ -1,4 +1,7 @@
-/* What opens a network that the build has left out: an error that names the option. */
+/*
+ * Stands in for the fabrics that this build has left out. Opening one fails with an error that
+ * names the build option.
+ */
 #define LOG_FACILITY "net"
 
 #include <daos_errno.h>

@@ -1,7 +1,8 @@
 /*
- * A key is SERVICE_ID:VNI[:INDEX], as in Mercury. A 0 stands for what the launcher has given the
- * job: the adapter's entry of SLINGSHOT_SVC_IDS, and entry INDEX of SLINGSHOT_VNIS. After a VNI
- * other than 0, a third number that is not smaller ends a range of VNIs.
+ * Chooses the authorization keys of a Slingshot network (cxi_key.h). A key is
+ * SERVICE_ID:VNI[:INDEX], as in Mercury. A 0 stands for what the launcher has given the job: the
+ * adapter's entry of SLINGSHOT_SVC_IDS, and entry INDEX of SLINGSHOT_VNIS. After a VNI other than
+ * 0, a third number that is not smaller ends a range of VNIs.
  */
 #define LOG_FACILITY "net"
 
@@ -21,7 +22,7 @@ enum {
 	VNI_NR_MAX = 32768,  /* of one endpoint */
 };
 
-/* Entry idx of a list, with the rest of the list behind it; NULL if there is none. */
+/* Return entry idx of a list, followed by the rest of the list. NULL: there is no such entry. */
 static const char *
 entry_at(const char *list, char separator, uint32_t idx)
 {
@@ -103,7 +104,8 @@ job_key_prefer(const char *adapter, struct fields *f)
 	f->vni_nr = 1;
 }
 
-/* The key of a process that was given none. False: the provider is to choose one. */
+/* Choose the key of a process that was given none. Returns false if the provider is to choose
+ * one. */
 static bool
 fields_default(const char *servers_key, const char *adapter, struct fields *f)
 {

@@ -1,16 +1,19 @@
-/* The authorization key of Slingshot, as text and from a job's environment. */
+/*
+ * Parses the authorization key of a Slingshot network (the provider cxi), from the configuration or
+ * from a job's environment. A key consists of a service id and a virtual network id (VNI).
+ */
 #ifndef NET_FABRIC_CXI_KEY_H
 #define NET_FABRIC_CXI_KEY_H
 
 #include <stdint.h>
 
-/* fi_cxi(7), Authorization Keys */
+/* The key as fi_cxi(7) defines it, under "Authorization Keys". */
 struct cxi_key {
 	uint32_t svc_id;
 	uint16_t vni;
 };
 
-/* A service, and the VNIs from first.vni on. */
+/* Several keys: one service id, with nr consecutive VNIs from first.vni on. */
 struct cxi_keys {
 	struct cxi_key first;
 	uint32_t nr; /* 0: the provider chooses a key. Only an engine has more than one. */

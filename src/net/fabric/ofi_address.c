@@ -1,5 +1,6 @@
 /*
- * Opaque addresses, as verbs, cxi and most other providers have them.
+ * Publishes and looks up opaque addresses, which verbs, cxi and most other providers of libfabric
+ * have.
  *
  * Such an address is new after each restart, but pool maps and Raft's configuration need one that
  * stays. An endpoint with a port is therefore known by its interface's IP address and that port, as

@@ -1,4 +1,8 @@
-/* Opaque addresses, and how an endpoint publishes its own. ofi_address.c explains them. */
+/*
+ * Most providers of libfabric have opaque addresses, which change with each restart. An endpoint
+ * therefore publishes its address on a fixed TCP port, where peers look it up. ofi_address.c has
+ * the details.
+ */
 #ifndef NET_FABRIC_OFI_ADDRESS_H
 #define NET_FABRIC_OFI_ADDRESS_H
 
@@ -11,15 +15,16 @@ struct ofi_address {
 	size_t len;
 };
 
-/* As hexadecimal digits. */
+/* Write an address as a URI with hexadecimal digits, and parse such a URI. */
 int ofi_address_uri(const char *provider, const struct ofi_address *address, char *buf,
 		    size_t size);
 int ofi_address_parse(const char *uri, struct ofi_address *ret_address);
 
-/* Paces the reads of a descriptor that seldom has anything: each costs a system call. */
+/* Limits how often a descriptor is polled that seldom has anything, because each poll is a system
+ * call. */
 struct rare_poll {
 	uint64_t next_ns;
-	bool slept; /* for the source to set when the loop is about to sleep */
+	bool slept; /* the event source sets this when the loop is about to sleep */
 };
 
 static inline bool
@@ -45,8 +50,8 @@ int ofi_publisher_open(struct ofi_publisher *p, struct xs *xs, union ip_addr *at
 		       const struct ofi_address *address);
 void ofi_publisher_close(struct ofi_publisher *p);
 
-/* Ask the publisher at `to`. *fd is the attempt under way, -1 when there is none. -DER_AGAIN: call
- * again; -DER_UNREACH: nobody is there. */
+/* Ask the publisher at `to` for its address. *fd holds the connection between calls, and is -1 when
+ * there is none. -DER_AGAIN: call again. -DER_UNREACH: nobody is there. */
 int ofi_address_lookup(const union ip_addr *from, const union ip_addr *to, int *fd,
 		       struct ofi_address *ret_address);
 

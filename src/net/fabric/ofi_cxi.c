@@ -1,5 +1,6 @@
 /*
- * What the provider of Slingshot needs, by fi_cxi(7). test_cxi.c checks it against a stand-in.
+ * Sets up libfabric's provider cxi, for Slingshot networks, as fi_cxi(7) describes it. test_cxi.c
+ * checks it against a stand-in.
  *
  * The provider's defaults suit MPI: a closed registration stays open to peers, and its key is soon
  * used again. A late transfer could then overwrite a program's memory. The provider reads its
@@ -88,7 +89,8 @@ ofi_cxi_rx_nr(const struct fi_info *info, bool serves)
 
 /* --- keys --- */
 
-/* A domain with a range of VNIs has no key, and takes its service from a job's variables. */
+/* Put the CXI service into the environment variables that a job's launcher would set. A domain with
+ * a range of VNIs (virtual network ids) has no key, and takes its service from those variables. */
 static int
 service_export(const struct cxi_key *key, const char *adapter)
 {
@@ -108,7 +110,8 @@ ofi_cxi_prepare(struct ofi_net *net, const struct net_conf *conf, const char *ad
 	const uint32_t version = net->lib.version();
 	int rc;
 
-	/* With an earlier one, a thread could fall asleep while RNR has messages to repeat. */
+	/* With an earlier libfabric, a thread could fall asleep while RNR has messages to
+	 * repeat. */
 	if (FI_VERSION_LT(version, FI_VERSION(2, 3))) {
 		log_err("provider cxi needs libfabric 2.3 or later, and this is %u.%u; put the "
 			"directory of a newer one in LD_LIBRARY_PATH",

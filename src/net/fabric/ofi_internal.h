@@ -1,4 +1,7 @@
-/* The parts of the fabric on libfabric (fabric_ofi.c) among themselves. */
+/*
+ * What the files of the libfabric transport share. ofi_provider.c loads the library and chooses a
+ * provider, ofi_cxi.c adds what Slingshot needs, and fabric_ofi.c has the endpoints.
+ */
 #ifndef NET_FABRIC_OFI_INTERNAL_H
 #define NET_FABRIC_OFI_INTERNAL_H
 
@@ -10,6 +13,7 @@
 
 /* --- ofi_provider.c --- */
 
+/* The functions of libfabric, which is loaded at run time. */
 struct ofi_lib {
 	int (*getinfo)(uint32_t version, const char *node, const char *service, uint64_t flags,
 		       const struct fi_info *hints, struct fi_info **info);
@@ -21,6 +25,8 @@ struct ofi_lib {
 };
 
 struct ofi_net {
+	/* Its `provider` is the name that users know, whatever the version of libfabric calls
+	 * it. */
 	struct net
 	    net; /* its provider is the name that users know, in every version of libfabric */
 	struct ofi_lib lib;
@@ -29,7 +35,7 @@ struct ofi_net {
 	union ip_addr addr; /* of the interface */
 	bool ip;          /* an endpoint's address is an IP address and a TCP port of our choice */
 	bool sockets;     /* it uses TCP sockets, and its addresses are those they listen on */
-	bool sleep_trick; /* the first item of the list at the top of fabric_ofi.c */
+	bool sleep_trick; /* it needs the first workaround listed at the top of fabric_ofi.c */
 	uint64_t exposed_flags; /* for the registration of memory that peers reach */
 	bool cxi;               /* Slingshot */
 	struct cxi_keys cxi_keys;
@@ -49,7 +55,7 @@ int ofi_cxi_hints_set(const struct ofi_net *net, struct fi_info *hints);
 /* Let an endpoint accept all VNIs of a range, before it is enabled. The caller frees *ret_handles,
  * which stays NULL without a range. */
 int ofi_cxi_range_insert(const struct ofi_net *net, struct fid_av *av, fi_addr_t **ret_handles);
-/* Append the VNI to an endpoint's address, which is unique only within that. */
+/* Append the VNI to an endpoint's address, because the address is unique only within its VNI. */
 void ofi_cxi_address_complete(const struct ofi_net *net, struct ofi_address *address);
 /* Insert such an address into an address vector that has a range. */
 int ofi_cxi_address_insert(const struct ofi_net *net, struct fid_av *av, const fi_addr_t *handles,

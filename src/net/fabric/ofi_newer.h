@@ -1,7 +1,7 @@
 /*
  * The parts of libfabric's interface that Slingshot needs, and that the headers of 1.17 lack. The
- * library is loaded at run time, and only appends to its structures. Use these only with one that
- * has OFI_NEWER_API.
+ * library is loaded at run time, and its newer versions only append members to its structures. Use
+ * these definitions only if the loaded version has OFI_NEWER_API.
  */
 #ifndef NET_FABRIC_OFI_NEWER_H
 #define NET_FABRIC_OFI_NEWER_H

@@ -1,6 +1,6 @@
 /*
- * Opening a network of libfabric: loading the library, the provider's name in its version, and
- * the domain that belongs to an interface.
+ * Opens a network through libfabric. It loads the library, finds the name that this version of it
+ * has for the provider, and chooses the domain that belongs to an interface.
  *
  * libfabric is loaded when the first network is opened, not when the program starts: on Debian 12
  * loading it costs 0.2 s (a library it depends on calibrates a clock) and its first call another
@@ -118,7 +118,7 @@ starts_with(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* What this version of libfabric calls the provider. */
+/* Return the name that the loaded version of libfabric has for the provider. */
 static const char *
 library_name(const struct ofi_net *net)
 {
@@ -127,15 +127,16 @@ library_name(const struct ofi_net *net)
 
 	if (renamed && strcmp(name, "net") == 0)
 		return "tcp";
-	if (strcmp(name, "net;ofi_rxm") == 0) /* over "net" of 1.17 it never sleeps */
+	if (strcmp(name, "net;ofi_rxm") == 0) /* over "net" of libfabric 1.17, RxM never sleeps */
 		return "tcp;ofi_rxm";
 	if (strcmp(name, "verbs") == 0)
 		return "verbs;ofi_rxm";
 	return starts_with(name, "ucx+") ? "ucx" : name;
 }
 
-/* Settings that providers take only from the environment. The user's own stay. They come too late
- * if the program has used libfabric before, as MPI_Init() does. */
+/* Make the settings that providers take only from the environment. Variables that the user has set
+ * stay as they are. The settings come too late if the program has used libfabric before, as
+ * MPI_Init() does. */
 static void
 environment_set(const char *name)
 {
@@ -149,7 +150,8 @@ environment_set(const char *name)
 
 /* --- domains --- */
 
-/* By a source address (node), or by the name of a domain. Returns libfabric's code. */
+/* Ask libfabric for a provider, and store its description in net->info. The provider is chosen by a
+ * source address (node), or by the name of a domain. Returns libfabric's error code. */
 static int
 info_get(struct ofi_net *net, const char *node, const char *domain)
 {
@@ -183,7 +185,8 @@ info_get(struct ofi_net *net, const char *node, const char *domain)
 	return rc;
 }
 
-/* A provider with IP addresses finds the domain itself. The others name it after the adapter. */
+/* Fill in net->info for the interface. A provider with IP addresses finds the domain itself. The
+ * other providers name their domain after the adapter. */
 static int
 info_choose(struct ofi_net *net, const struct net_conf *conf, const char *interface)
 {
@@ -256,7 +259,8 @@ net_setup(struct ofi_net *net, const struct net_conf *conf, const char *provider
 	net->cxi = strcmp(provider, "cxi") == 0;
 	net->sockets = starts_with(provider, "net");
 	net->sleep_trick = strcmp(library_name(net), "net") == 0;
-	/* The others copy in software, from whatever is at that address. */
+	/* Only with these providers does an adapter serve the reads of peers. The others copy in
+	 * software, from whatever is at that address. */
 	net->pins = net->cxi || strcmp(library_name(net), "verbs;ofi_rxm") == 0;
 	if (strcmp(library_name(net), "verbs;ofi_rxm") == 0)
 		net->exposed_flags = OFI_MR_NOCACHE;

@@ -1,5 +1,5 @@
 /*
- * A bound on the connections of a process, and the end of idle ones.
+ * Limits the number of a process's TCP connections, and closes idle ones.
  *
  * Each thread has an endpoint, and would keep a connection to every peer that it has ever used.
  * Once the process has used up its budget, an endpoint closes its least recently used idle
@@ -26,10 +26,13 @@
 
 enum {
 	CONNS_ALWAYS = 8,
-	CONNS_AUTO = 1 << 17, /* at most; all 4,096 targets of a large pool for 32 threads */
+	/* The highest automatic limit. It is enough for 32 threads that each use all 4,096 targets
+	 * of a large pool. */
+	CONNS_AUTO = 1 << 17,
 	IDLE_MS = 30000,
 	CHECK_MS = 50,
-	UNUSED_MS = 2 * CHECK_MS, /* before a server closes it for the bound */
+	/* A connection must be unused for this long before a server closes it to keep the limit. */
+	UNUSED_MS = 2 * CHECK_MS,
 	TRIM_MS = 1000,
 };
 
@@ -59,8 +62,10 @@ exceeds_share(const struct tcp_ep *ep, uint32_t max)
 	return ep->conn_nr > max / atomic_load_explicit(&ep->budget->ep_nr, memory_order_relaxed);
 }
 
-/* Connections leave the program a quarter of its soft limit, unless an interception library has
- * moved them above it. The limit rises no earlier, because select() fails on high numbers. */
+/* Raise the soft limit on open files when a connection's descriptor reaches its last quarter. That
+ * leaves the program descriptors of its own, and is not needed if an interception library has moved
+ * the connections above the limit. The limit rises no earlier, because select() fails on high
+ * numbers. */
 static void
 soft_limit_fit(const struct tcp_conn *conn)
 {
@@ -121,7 +126,8 @@ unused_for(const struct tcp_conn *conn, uint64_t ns)
 	return xs_now_ns(conn->ep->base.xs) >= conn->used_ns + ns;
 }
 
-/* A reply that was still unread in it counts as lost, and the ping for its call finds that out. */
+/* A reply that was still unread in the closed connection counts as lost. The ping for its call
+ * finds that out. */
 void
 tcp_conn_revalidate(struct tcp_conn *conn)
 {
@@ -146,7 +152,8 @@ close_one(struct tcp_ep *ep, uint64_t unused_ns)
 {
 	uint64_t now = xs_now_ns(ep->base.xs);
 
-	if (ep->full_ns == now) /* thousands of messages may be waiting */
+	/* No connection was idle in this turn, and thousands of messages may be waiting. */
+	if (ep->full_ns == now)
 		return false;
 	list_for_each_entry (conn, struct tcp_conn, link, &ep->conns) {
 		if (!is_idle(conn))
@@ -166,7 +173,8 @@ tcp_free_descriptor(struct tcp_ep *ep)
 	return ep->budget != NULL && close_one(ep, 0);
 }
 
-/* Clients that keep trying again must not take the descriptors for which their requests wait. */
+/* Return whether the connections take so many descriptors that too few may be left for files.
+ * Clients that keep trying again must not take the descriptors for which their requests wait. */
 static bool
 crowds_out_files(const struct tcp_ep *ep, uint32_t max)
 {
@@ -216,7 +224,8 @@ tcp_sweep(struct xs_timer *timer)
 		else if (is_idle(conn) || (conn->accepted && !conn->known))
 			tcp_conn_close(conn, false);
 	}
-	/* A little later, so that one sweep finds several. */
+	/* The timer fires a little later than needed, so that one sweep finds several idle
+	 * connections. */
 	if (ep->conn_nr > 0)
 		sweep_by(ep, oldest_ns + idle_ns + idle_ns / 8);
 	if (exceeds_share(ep, max))

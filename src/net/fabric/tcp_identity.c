@@ -1,5 +1,5 @@
 /*
- * Who is at the other end of a connection.
+ * Decides who is at the other end of a TCP connection, and whether messages to a peer may use it.
  *
  * The kernel vouches for the host of an accepted connection, but the port in its HELLO is only a
  * claim, which any user of that host can make. Messages must not go to such a user:
@@ -60,7 +60,8 @@ tcp_conn_offer(struct tcp_conn *conn)
 
 	if (peer == NULL || !conn->trusted)
 		return;
-	/* Ours may never come about: a firewall can let the other end call and not be called. */
+	/* Also replace a connection of this side that is still connecting. That one may never come
+	 * about, because a firewall can allow connections in only one direction. */
 	if (peer->tx == NULL || peer->tx->connecting || (conn->token != 0 && conn->accepted))
 		peer->tx = conn;
 }
@@ -71,7 +72,8 @@ conn_trust(struct tcp_conn *conn)
 	struct hnode *n, *next;
 
 	conn->trusted = true;
-	/* Who connects again has lost its earlier connection, perhaps with its life. */
+	/* A peer that connects again has lost its earlier connection, or has restarted. Close that
+	 * one. */
 	for (n = htable_first(&conn->ep->by_sin, ip_hash(&conn->sin)); conn->accepted && n != NULL;
 	     n = next) {
 		struct tcp_conn *old = container_of(n, struct tcp_conn, node);

@@ -1,4 +1,8 @@
-/* See tcp_ring.h. */
+/*
+ * Moves a busy connection between two processes of one host from its socket to shared memory, with
+ * one ring buffer for each direction. After that switch, the socket only wakes the other side and
+ * tells of its end. tcp_ring.h describes the protocol.
+ */
 #include "net/fabric/tcp_ring.h"
 
 #include <errno.h>
@@ -15,12 +19,14 @@
 #include "base/time_units.h"
 
 enum {
-	STRIDE = 16 << 10, /* bytes between two updates of a position: the peer copies meanwhile */
-	LINE = 128,        /* processors fetch cache lines in pairs */
+	/* A position is published after this many bytes, so that the peer can copy them while this
+	 * side goes on. */
+	STRIDE = 16 << 10,
+	LINE = 128, /* processors fetch cache lines in pairs */
 	SEALS = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL,
 };
 
-/* One direction. Positions count all bytes so far. */
+/* The shared buffer for one direction. Its positions count all bytes since the start. */
 struct ring {
 	_Alignas(LINE) _Atomic uint64_t written;
 	_Alignas(LINE) _Atomic uint64_t read;
@@ -30,14 +36,14 @@ struct ring {
 };
 
 struct tcp_rings {
-	struct list link; /* ep->awake */
+	struct list link; /* in ep->awake, the rings that the event loop polls */
 	struct tcp_conn *conn;
 	struct ring *both;
 	struct ring *in, *out;
-	uint64_t read, written; /* this side's own */
-	uint64_t room_end;      /* known to be free up to here */
-	int fd;                 /* until it has been passed */
-	bool ended;             /* the socket has */
+	uint64_t read, written; /* this side's own copies of its positions */
+	uint64_t room_end;      /* the outgoing ring is known to be free up to here */
+	int fd;                 /* of the shared memory, until it is passed to the peer */
+	bool ended;             /* the peer has closed the socket */
 };
 
 union fd_message {
@@ -117,7 +123,8 @@ switch_push(struct tcp_conn *conn)
 	tcp_conn_push(conn, item);
 }
 
-/* Without the seals, the peer could cut the memory away under this process. */
+/* Map the shared memory that the peer has offered. It must be sealed, because otherwise the peer
+ * could shrink it while this process uses it. */
 static void
 offer_take(struct tcp_conn *conn, int fd)
 {
@@ -175,7 +182,7 @@ socket_read(struct tcp_conn *conn, struct iovec *iov, uint32_t nr)
 		return nr == 1 ? recv(conn->fd, iov->iov_base, iov->iov_len, 0)
 			       : recvmsg(conn->fd, &msg, 0);
 	msg.msg_control = &control;
-	msg.msg_controllen = CMSG_LEN(sizeof(fd)); /* the kernel closes any further ones */
+	msg.msg_controllen = CMSG_LEN(sizeof(fd)); /* the kernel closes any further descriptors */
 	got = recvmsg(conn->fd, &msg, MSG_CMSG_CLOEXEC);
 	header = got > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
 	if (header != NULL && header->cmsg_type == SCM_RIGHTS &&
@@ -211,8 +218,9 @@ socket_write(struct tcp_conn *conn, struct iovec *iov, uint32_t nr)
 }
 
 /*
- * After a position has changed. Before this side's SWITCH has left, the socket is still part of the
- * stream, and that block will wake the peer. A full socket wakes it too.
+ * Wake the peer if it sleeps, after a position has changed. Before this side's SWITCH block has
+ * left, the socket is still part of the stream, and that block will wake the peer. If the socket is
+ * full, the peer is woken by that.
  */
 static void
 wake_peer(struct tcp_conn *conn, _Atomic uint32_t *sleeps)
@@ -240,7 +248,8 @@ fail(int err)
 	return -1;
 }
 
-/* The next piece: within the list, the ring's end, a stride and what is available. */
+/* Get the next piece of the list to copy. It has at most `available` bytes, and ends at the next
+ * multiple of STRIDE, so it never crosses the ring's end. Returns false if there is none. */
 static bool
 next_piece(struct iov_iter *it, uint64_t pos, uint64_t available, void **ret_base, size_t *ret_len)
 {
@@ -266,7 +275,8 @@ ring_read(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr)
 	while (next_piece(&it, r->read, end - r->read, &base, &len)) {
 		memcpy(base, r->in->bytes + r->read % TCP_RING_BYTES, len);
 		r->read += len;
-		/* A writer waits only when the ring is full, so it needs no finer news. */
+		/* A writer waits only when the ring is full, so it need not hear of smaller
+		 * steps. */
 		if (r->read % STRIDE == 0) {
 			atomic_store(&r->in->read, r->read);
 			wake_peer(conn, &r->in->writer_sleeps);
@@ -275,7 +285,8 @@ ring_read(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr)
 	return (ssize_t)(r->read - first);
 }
 
-/* More than TCP_RING_BYTES if the peer's position is impossible. */
+/* Return the free bytes of the outgoing ring. The result is more than TCP_RING_BYTES if the peer's
+ * position is impossible. */
 static uint64_t
 ring_room(struct tcp_rings *r)
 {

@@ -21,7 +21,7 @@
 enum {
 	TCP_RING_BYTES = 256 << 10, /* of one direction */
 	TCP_RING_NR_MAX = 32,       /* connections that one endpoint creates rings for */
-	TCP_RING_BUSY = 32,         /* reads of a socket within a second */
+	TCP_RING_BUSY = 32,         /* a socket is busy after this many reads within a second */
 };
 
 /* As readv() and sendmsg() on a socket that does not block. EPROTO: the peer broke the rules. */
@@ -36,7 +36,8 @@ void tcp_ring_free(struct tcp_conn *conn);
 
 /* Read and write on the rings that have been used since the last sleep. */
 uint32_t tcp_rings_poll(struct tcp_ep *ep);
-/* Ask their peers for a wake-up. False: there is work to do first. */
+/* Ask the peers of those rings for a wake-up, before the loop sleeps. Returns false if there is
+ * work to do first. */
 bool tcp_rings_sleep(struct tcp_ep *ep);
 
 #endif

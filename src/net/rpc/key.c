@@ -1,4 +1,7 @@
-/* Keys: see key.h. */
+/*
+ * Derives the keys of agents, of TLS on the fabric and of registered memory, all with HMAC-SHA256
+ * (key.h).
+ */
 #include <assert.h>
 #include <endian.h>
 #include <inttypes.h>

@@ -15,20 +15,22 @@
 enum { MAC_KEY_BYTES = 32, MAC_BYTES = 32 };
 
 struct mac_key {
-	uint64_t expires_s; /* the number of an agent's key; 0: the system key */
+	uint64_t expires_s; /* the public number of an agent's key (see above); 0: system key */
 	uint8_t bytes[MAC_KEY_BYTES];
 };
 
-enum { KEY_SERIAL_MIN = 64 }; /* a time up to the year 9999 has a smaller upper half */
+/* The lowest serial. A number that is only a time, up to the year 9999, has a smaller upper
+ * half. */
+enum { KEY_SERIAL_MIN = 64 };
 
-/* Returns 0 if the number has no serial. */
+/* Return the serial in a key's number, or 0 if it has none. */
 static inline uint32_t
 key_serial(uint64_t number)
 {
 	return number >> 32 >= KEY_SERIAL_MIN ? number >> 32 : 0;
 }
 
-/* In unix seconds. */
+/* Return the expiry in a key's number, in seconds since 1970. */
 static inline uint64_t
 key_expiry_s(uint64_t number)
 {
@@ -50,7 +52,8 @@ int key_of_agent(const struct mac_key *system, uint64_t expires_s, struct mac_ke
 
 /*
  * A key of TLS on the fabric. Its name is public: the expires_s of the key that it was derived
- * from, and 16 more bytes, all in hexadecimal. Only the system key and that key lead to its bytes.
+ * from, and 16 more bytes, all in hexadecimal. Its bytes can be computed only from that key, or
+ * from the system key.
  */
 enum { FABRIC_KEY_NAME_LEN = 48 };
 struct fabric_key {
@@ -60,13 +63,14 @@ struct fabric_key {
 
 /* Derive the fabric key that the holders of a key use themselves. */
 int fabric_key_own(const struct mac_key *key, struct fabric_key *ret_key);
-/* A new one with a random name, which an agent gives to one process. */
+/* fabric_key_issue() derives a new fabric key with a random name, which an agent gives to one
+ * process. */
 struct env;
 int fabric_key_issue(const struct mac_key *agent, const struct env *env,
 		     struct fabric_key *ret_key);
 /* Fill in the bytes that belong to key->name. -DER_INVAL: it is no such name. */
 int fabric_key_find(const struct mac_key *system, struct fabric_key *key);
-/* Change the bytes to those for connections to one address. */
+/* Derive the key for connections to one address, in place. */
 int fabric_key_bind(struct fabric_key *key, const char *uri);
 
 /*
@@ -80,7 +84,7 @@ struct memory_keys {
 };
 
 void memory_keys_init(struct memory_keys *keys, const struct env *env);
-/* False: the cryptographic library has failed. */
+/* Get the next key. Returns false if the cryptographic library has failed. */
 [[nodiscard]] bool memory_key_next(struct memory_keys *keys, uint64_t *ret_key);
 
 /* Turn core dumps off, because OpenSSL keeps keys in ordinary memory. */

@@ -1,4 +1,8 @@
-/* The caller's side of rpc_credit.h: the credits that it holds, and the puts that use them. */
+/*
+ * The caller's side of sending bulk data ahead (rpc_credit.h). A server grants credits, which are
+ * buffers that the caller may write without being asked. This file keeps the credits that the
+ * caller holds, and starts the puts (remote writes) that use them.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +14,7 @@
 enum { PUT_BYTES = 1 << 20 }; /* the server can use a put only when all of it is there */
 
 struct put {
-	struct list link; /* of its bulk */
+	struct list link; /* in the list of its bulk's puts */
 	struct rpc_peer *peer;
 	struct fab_rma op;
 };
@@ -33,7 +37,8 @@ rpc_allowances_forget(struct rpc_peer *peer)
 	peer->allowance_nr = peer->allowance_room = 0;
 }
 
-/* The server has withdrawn the oldest ones if they exceed its bound. */
+/* If the credits now exceed RPC_CREDIT_PEER_BYTES, the server has withdrawn the oldest ones, so
+ * they are dropped here too. */
 void
 rpc_allowance_add(struct rpc_peer *peer, const struct wire_frame *frame)
 {
@@ -55,7 +60,8 @@ rpc_allowance_add(struct rpc_peer *peer, const struct wire_frame *frame)
 		peer->allowances[peer->allowance_nr++] = a;
 }
 
-/* The newest one is the least likely to have been withdrawn. */
+/* The newest credit that is large enough is taken, because it is the least likely to have been
+ * withdrawn. */
 struct rpc_allowance
 rpc_allowance_take(struct rpc_peer *peer, uint64_t bytes)
 {
@@ -93,7 +99,7 @@ rpc_puts_cancel(struct list *puts)
 	}
 }
 
-/* Return how many bytes it has taken from the iterator, or 0 after an error. */
+/* Start one put. Returns how many bytes it has taken from the iterator, or 0 after an error. */
 static uint64_t
 put_start(struct rpc_peer *peer, struct rpc_allowance to, struct iov_iter *it, struct list *puts)
 {

@@ -1,4 +1,7 @@
-/* See rpc_alive.h. */
+/*
+ * Finds out whether the caller of a request still waits (rpc_alive.h), and cancels the requests of
+ * one that has died (rpc_drop.h).
+ */
 #include "net/rpc/rpc_alive.h"
 
 #include "net/rpc/rpc_internal.h"
@@ -8,10 +11,12 @@ rpc_caller_has_left(const struct rpc_in *in)
 {
 	const struct rpc_in_state *is = (const struct rpc_in_state *)in;
 
-	return in->peer != NULL && (is->cancelled || is->cut_off); /* own work has no peer */
+	/* A request that the target makes itself has no peer. */
+	return in->peer != NULL && (is->cancelled || is->cut_off);
 }
 
-/* The time begins with the first unanswered ping, so a silent caller is waited for once. */
+/* The timeout runs from the first unanswered ping, so all requests of a silent caller wait for it
+ * only once. */
 bool co_fn
 rpc_caller_probe(const struct rpc_in *in)
 {

@@ -1,5 +1,5 @@
 /*
- * The server's side of rpc_credit.h.
+ * Grants credits and receives their data, on the server (rpc_credit.h).
  *
  * A credit is a registered buffer that serves one request. Its bytes arrive in order. Those for
  * which a pull already waits go straight to that pull's memory, and only the others use the buffer.
@@ -16,7 +16,8 @@
 
 enum { CREDIT_BYTES_MIN = 128 << 10 };
 
-#define CREDIT_KEPT_NS SEC /* an unused credit goes to another peer only after that */
+/* An unused credit may be withdrawn for another one only after this time. */
+#define CREDIT_KEPT_NS SEC
 
 struct rpc_credit {
 	struct list link;      /* ep->credits, until a request uses it */
@@ -27,12 +28,12 @@ struct rpc_credit {
 	uint64_t bytes;
 	uint64_t granted_ns;
 
-	uint64_t arrived;   /* bytes that have been placed */
-	uint64_t confirmed; /* those of them whose put was not taken back */
+	uint64_t arrived;   /* the bytes that have arrived */
+	uint64_t confirmed; /* those of them that the caller has not taken back */
 	uint64_t claimed;   /* where the last pull ends */
-	bool overtaken;     /* nothing will follow them */
+	bool overtaken;     /* no further bytes will arrive */
 	bool stopped;
-	struct list pulls; /* that wait, in the order of their ranges */
+	struct list pulls; /* the pulls that wait, in the order of their ranges */
 	struct co_waitq wq;
 };
 
@@ -195,7 +196,8 @@ is_forfeit(const struct rpc_credit *c)
 	return c != NULL && xs_now_ns(c->peer->ep->xs) - c->granted_ns >= CREDIT_KEPT_NS;
 }
 
-/* A caller whose credit is withdrawn sends its data twice, so that must stay rare. */
+/* Withdraw unused credits until a new one fits, and return whether it does. A caller whose credit
+ * is withdrawn sends its data twice, so that must stay rare. */
 static bool
 room_make(struct rpc_peer *peer, uint64_t bytes)
 {

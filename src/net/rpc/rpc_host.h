@@ -1,4 +1,4 @@
-/* The machine of a peer. */
+/* Identifies the machine on which a peer runs, by the host part of its address. */
 #ifndef NET_RPC_HOST_H
 #define NET_RPC_HOST_H
 

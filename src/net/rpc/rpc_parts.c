@@ -1,5 +1,5 @@
 /*
- * Replies that do not fit into one frame.
+ * Splits the replies that do not fit into one frame, and puts them together again.
  *
  * Such a reply travels as WIRE_PART frames, which may be lost, doubled or reordered like any frame.
  * A lost one ends the call as a lost reply does. A doubled request can have two different replies,

@@ -1,4 +1,4 @@
-/* For a caller that can choose between several interfaces. */
+/* Detects an interface that receives nothing, for a caller that can switch to another one. */
 #ifndef NET_RPC_SILENCE_H
 #define NET_RPC_SILENCE_H
 

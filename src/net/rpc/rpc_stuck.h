@@ -1,4 +1,7 @@
-/* For a server whose handlers may never end, for example because a device hangs. */
+/*
+ * Lets callers give up on a server whose handlers may never end, for example because a device
+ * hangs.
+ */
 #ifndef NET_RPC_STUCK_H
 #define NET_RPC_STUCK_H
 
@@ -10,8 +13,8 @@ void rpc_ep_set_stuck(struct rpc_ep *ep, bool stuck);
 /* Treat the endpoint as stuck while *flag is set, which any thread may do. */
 void rpc_ep_stuck_while(struct rpc_ep *ep, const _Atomic bool *flag);
 
-/* Register fn, which is told of a peer when a call to it has ended without a reply, and each second
- * while one waits. fn must not call anything here. */
+/* Register fn, which gets a peer's address when a call to it has ended without a reply, and each
+ * second while a call waits. fn must not call the RPC layer. */
 void rpc_ep_on_doubt(struct rpc_ep *ep, void (*fn)(const char *uri, void *arg), void *arg);
 /* Return when anything last came from the peer, even the answer to a ping, or 0. */
 uint64_t rpc_peer_heard_ns(const struct rpc_peer *peer);

@@ -1,5 +1,6 @@
 /*
- * How far an endpoint trusts its peers: proofs of a key, and a bound on peers without any.
+ * Decides how far an endpoint trusts its peers. It makes and checks the proofs that a peer has a
+ * key, and limits the number of strangers, which are peers that have not been admitted.
  *
  * Between two endpoints with keys, each packet starts with a proof. The proof is an HMAC of the
  * addresses and incarnations of both ends, so whoever receives one cannot use it anywhere else. It
@@ -53,7 +54,8 @@ is_agent_with_token(const struct rpc_ep *ep)
 	return role_of_key(ep->key.expires_s) == RPC_AGENT && ep->fab->token != 0;
 }
 
-/* Write what a proof calls the two ends. False: it is by token, and no end is an agent with one. */
+/* Write the names by which a proof refers to this end and to the other. Returns false if the proof
+ * is by token, and neither end is an agent with a token. */
 static bool
 ends_name(const struct rpc_peer *peer, const struct rpc_proof *proof, char *own, char *other)
 {
@@ -139,7 +141,7 @@ rpc_trust_prove(struct rpc_peer *peer, uint64_t dst_inc, void *frame_buf)
 	proof_write(peer, proof, frame_buf);
 }
 
-/* Does the frame have this proof, whose mac is then filled in? */
+/* Return whether the frame has this proof. proof->mac is filled in. */
 static bool
 proof_check(const struct rpc_peer *peer, const struct wire_frame *frame, struct rpc_proof *proof)
 {
@@ -206,7 +208,8 @@ is_impostor(const struct rpc_peer *peer, enum rpc_role role)
 			  peer->uri);
 		return true;
 	}
-	/* An idle peer has nothing to lose: its next proof takes the address back. */
+	/* The address of an idle peer may be taken over. That does no harm, because the peer's next
+	 * proof takes the address back. */
 	return role < peer->role && !rpc_peer_is_idle(peer, 1) &&
 	       xs_now_ns(ep->xs) - peer->heard_ns < ADDRESS_HELD_NS;
 }

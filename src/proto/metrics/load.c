@@ -1,4 +1,4 @@
-/* See load.h. */
+/* Merges and sorts the rows of `dmg system top`, and escapes the names in them (load.h). */
 #include "proto/metrics/load.h"
 
 #include <stdio.h>
@@ -26,7 +26,8 @@ by_subject(const void *x, const void *y)
 	return bytes_order(a->pool_uuid, b->pool_uuid) ?: bytes_order(a->cont_uuid, b->cont_uuid) ?: strcmp(a->node, b->node);
 }
 
-/* Jobs on a busy drive get equal shares, so the requests in flight count too. */
+/* Return how busy a row is, for sorting. Jobs on a busy drive get equal shares, so the requests in
+ * flight count too. */
 static double
 weight_of(const Share__Load *row)
 {
@@ -54,7 +55,8 @@ load_merge(Share__Load **rows, size_t nr)
 			rows[++last] = rows[i];
 			continue;
 		}
-		if (rows[last]->job[0] == '\0') { /* each row is freed with its strings */
+		/* Swap, because each row is freed with its strings. */
+		if (rows[last]->job[0] == '\0') {
 			char *empty = rows[last]->job;
 
 			rows[last]->job = rows[i]->job;

@@ -8,7 +8,8 @@
 
 enum { TARGET_MAX = 1024 };
 
-/* The counters of one target take less than the other half of a reply. */
+/* A page ends once it fills half of a reply. The counters of one target always fit into the other
+ * half. */
 void
 metrics_page_cut(Met__Reply *rep, size_t first)
 {

@@ -1,4 +1,7 @@
-/* Counts of object requests: see op_stats.h. */
+/*
+ * Classifies object requests and their results for the metrics, and computes sums and quantiles of
+ * their latencies (op_stats.h).
+ */
 #include <daos_errno.h>
 
 #include "proto/metrics/op_stats.h"

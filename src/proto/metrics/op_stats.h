@@ -19,7 +19,8 @@ enum op_kind {
 	OP_KIND_NR,        /* also: a request that is not counted */
 };
 
-/* Bucket i ends at 4 µs << i. The last but one ends at 4.2 s, and the last has no end. */
+/* The buckets of the latency histogram. Bucket i ends at 4 µs << i. The last but one ends at 4.2 s,
+ * and the last has no end. */
 enum { OP_BUCKET_NR = 22, OP_BUCKET_FIRST_NS = 4000 };
 
 /* The number of requests is the sum of the buckets. */
@@ -32,7 +33,7 @@ struct op_stats {
 };
 
 enum op_result {
-	OP_ANSWERED, /* also "does not exist" and its like, which programs ask for on purpose */
+	OP_ANSWERED, /* includes errors such as "does not exist", which programs expect */
 	OP_REPEATED,
 	OP_FAILED,
 };

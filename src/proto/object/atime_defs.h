@@ -1,7 +1,7 @@
 /*
  * The objects that hold the access times of a POSIX container (client/dfs/atime/README.md). Servers
- * know them, because a reader may update them and because that is no change of the container. This
- * is part of the stored format.
+ * must recognize them, because a reader may update them, and such an update does not count as a
+ * change of the container. This is part of the stored format.
  */
 #ifndef PROTO_OBJECT_ATIME_DEFS_H
 #define PROTO_OBJECT_ATIME_DEFS_H

@@ -1,4 +1,4 @@
-/* codec_rd_blob() for the fields of messages. What is returned points into the message. */
+/* Decodes byte strings in messages, with codec_rd_blob(). The results point into the message. */
 #ifndef PROTO_OBJECT_BLOB_H
 #define PROTO_OBJECT_BLOB_H
 

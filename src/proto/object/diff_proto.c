@@ -1,4 +1,7 @@
-/* The messages of diff_proto.h. */
+/*
+ * Encodes and decodes the messages of OPC_OBJ_DIFF, which lists the differences between two
+ * snapshots (diff_proto.h).
+ */
 #include "proto/object/diff_proto.h"
 
 #include <daos_errno.h>

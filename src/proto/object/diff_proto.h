@@ -18,7 +18,7 @@ enum {
 
 struct obj_diff {
 	struct obj_head head;
-	uint64_t lo;
+	uint64_t lo;        /* the epoch of the older snapshot */
 	uint32_t key_types; /* a bit per enum daos_otype_t: objects whose dkeys are wanted */
 	bool degraded;      /* the client leaves out targets that are down or resyncing */
 	uint8_t pos[OBJ_DIFF_POS_BYTES]; /* zeros at first */
@@ -26,7 +26,9 @@ struct obj_diff {
 
 struct obj_difference {
 	daos_obj_id_t oid;
-	bool only_parity; /* EC aggregation may be the cause; the data members report any other */
+	/* Only a parity member has reported it, so EC aggregation may be the cause. The data
+	 * members report any real change. */
+	bool only_parity;
 	daos_key_t dkey;  /* empty: somewhere in the object */
 	uint32_t recx_nr; /* 0: anywhere in the dkey */
 	const daos_recx_t *recxs;

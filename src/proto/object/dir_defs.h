@@ -12,13 +12,16 @@
 
 #define DIR_LAYOUT_AKEY "layout"
 #define DIR_TIME_AKEY   "t"
-#define DIR_PROBE_NAME  "/" /* no entry has it; a fetch of it asks for fresh advice */
+#define DIR_PROBE_NAME  "/" /* no entry has this name; fetching it asks for fresh advice */
 
 enum {
 	DIR_NARROW = 1, /* the generation of a directory that has not widened */
-	/* A listing and a stat ask every group, and rmdir is a transaction on all members. */
+	/* The limits of widening. A listing and a stat ask every group, and rmdir is a transaction
+	 * on all members. */
 	DIR_GROUPS_MAX = 128,
 	DIR_SHARDS_MAX = 768,
+	/* A shard is advised to widen from DIR_WIDEN_NAMES names on, if it also has
+	 * DIR_WIDEN_GROUP_NAMES for each new group. */
 	DIR_WIDEN_NAMES = 4096,
 	DIR_WIDEN_GROUP_NAMES = 64,
 };
@@ -29,7 +32,7 @@ struct dir_view {
 	uint32_t widener;    /* not 0: the request is part of the widening with this number */
 };
 
-/* In the reply to an update, or to a fetch that has found nothing. */
+/* What a target advises in its reply to an update, or to a fetch that has found nothing. */
 enum dir_advice : uint8_t {
 	DIR_ADVISED = 1 << 0,
 	DIR_OVER_BUDGET = 1 << 1, /* new files should store their data in their arrays */
@@ -51,7 +54,8 @@ dir_with_groups(daos_obj_id_t oid, uint32_t group_nr)
 	return oid;
 }
 
-/* Do the directory's groups store its time? A wider one has fewer stamps in its side object. */
+/* Tell whether each of the directory's groups stores its time. A wider directory stores it in fewer
+ * places, in its side object. */
 static inline bool
 dir_groups_store_time(daos_obj_id_t oid)
 {

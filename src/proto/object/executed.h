@@ -1,7 +1,8 @@
 /*
- * OPC_OBJ_EXECUTED: a client carries its request id over a rebuild (client/object/obj_moved.c). The
- * body is a struct obj_query whose head has that id and whose query_flags are one of the verbs. The
- * reply has only a status.
+ * OPC_OBJ_EXECUTED keeps a request from executing twice when a rebuild has moved its object. The
+ * client asks the former members whether they have committed the request, and tells the new ones
+ * (client/object/obj_moved.c). The body is a struct obj_query whose head has the request id, and
+ * whose query_flags are one of the verbs. The reply has only a status.
  */
 #ifndef PROTO_EXECUTED_H
 #define PROTO_EXECUTED_H

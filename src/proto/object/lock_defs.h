@@ -18,24 +18,25 @@ enum {
 	LOCK_INODE_OID_OFF = 4,
 	LOCK_INODE_FLAGS_OFF = 88,
 	LOCK_INODE_FLAG = 1 << 4,      /* the entry may have locks */
-	LOCK_INODE_ELSEWHERE = 3 << 6, /* it only leads to the inode */
+	LOCK_INODE_ELSEWHERE = 3 << 6, /* the entry only points to the inode, which is elsewhere */
 
 	LOCKS_MAX = 16384,
 	LOCK_RECORDS_MAX = 4 * LOCKS_MAX, /* a release can split a lock */
-	/* The bounds of a holder that may not write, or has no room: */
-	READER_LOCKS_MAX = 1024,                          /* on one file */
-	READERS_LOCKS_MAX = LOCKS_MAX - READER_LOCKS_MAX, /* with those of the others */
-	READER_TARGET_LOCKS_MAX = 65536,                  /* on one target */
+	/* The limits for a holder that may not write, or has no space: */
+	READER_LOCKS_MAX = 1024, /* on one file */
+	/* On one file, counting all holders' locks. */
+	READERS_LOCKS_MAX = LOCKS_MAX - READER_LOCKS_MAX,
+	READER_TARGET_LOCKS_MAX = 65536, /* on one target */
 };
 
 enum lock_flags {
 	LOCK_F_EXCLUSIVE = 1,
 	LOCK_F_FLOCK = 2,
 	LOCK_F_CLOSING = 4,
-	LOCK_F_KEPT = 8, /* its mount gives it back when another one wants it */
+	LOCK_F_KEPT = 8, /* held in advance; its mount gives it back when another one wants it */
 };
 
-/* As stored and sent: little-endian. */
+/* One lock on the bytes from `first` to `last`. It is stored and sent in little-endian order. */
 struct lock_record {
 	uint64_t session, mount;
 	uint64_t first, last;
@@ -75,7 +76,7 @@ enum lock_op {
 	LOCK_OP_TAKE,    /* replace the holder's locks, unless `wanted` conflicts with another's */
 	LOCK_OP_RELEASE, /* replace them in any case */
 	LOCK_OP_WAIT,    /* wait until it is the holder's turn to take `wanted` */
-	LOCK_OP_RECALL,  /* wait until no kept lock alone is in the way of `wanted` */
+	LOCK_OP_RECALL,  /* wait while only kept locks are in the way of `wanted` */
 	LOCK_OP_WATCH,   /* wait until the holder has to give its kept lock back (LOCK_HELD) */
 	LOCK_OP_NR,
 };
@@ -86,7 +87,7 @@ struct lock_req {
 	struct lock_record wanted; /* it always names the holder */
 	uint64_t digest;           /* of the locks that are to be replaced */
 	uint64_t fenced;           /* a session whose locks are removed too, or 0 */
-	uint32_t waited_ms;        /* LOCK_OP_WAIT: so far; it orders the queue */
+	uint32_t waited_ms;        /* for LOCK_OP_WAIT: the wait so far, which orders the queue */
 	uint32_t record_nr;
 	const struct lock_record *records;
 };
@@ -96,7 +97,7 @@ enum lock_result {
 	LOCK_HELD,      /* `other` is in the way, and its session was alive a moment ago */
 	LOCK_HELD_ASK,  /* the same, but the caller has to find out whether it is alive */
 	LOCK_DIFFERENT, /* the holder's stored locks have another digest */
-	LOCK_TOO_MANY,  /* locks of this file, or waiters on this target */
+	LOCK_TOO_MANY,  /* the file has too many locks, or this target too many waiters */
 	LOCK_RESULT_NR,
 };
 

@@ -14,7 +14,9 @@ struct obj_lock {
 	struct obj_head head;
 	daos_key_t dkey;
 	struct lock_req req; /* without its records */
-	const uint8_t *data; /* the records, or above LOCK_INLINE_MAX the description of a bulk */
+	/* The records. If there are more than LOCK_INLINE_MAX, it is the description of a bulk that
+	 * has them. */
+	const uint8_t *data;
 	size_t data_len;
 };
 

@@ -1,6 +1,6 @@
 /*
- * The mark of a truncation that has happened, but whose chunks may still be stored.
- * server/object/wide/README.md has the protocol.
+ * A mark is the stored record of a truncation that has taken effect, but whose chunks may still
+ * exist. server/object/wide/README.md has the protocol.
  */
 #ifndef PROTO_MARK_DEFS_H
 #define PROTO_MARK_DEFS_H
@@ -13,12 +13,12 @@
 enum { MARK_BYTES = 104 }; /* of the stored value */
 
 struct mark {
-	struct obj_groups set; /* of the array's summary; prefix 0: it has none */
-	uint64_t size;         /* the new one, in cells */
+	struct obj_groups set; /* the groups in the array's summary; prefix 0: it has none */
+	uint64_t size;         /* the new size, in cells */
 	uint64_t chunk_cells;
 	uint64_t last; /* the highest dkey that the truncation removes */
-	uint64_t name; /* under which the groups were told of it */
-	/* The request ids of its punches begin here, whoever sends them. */
+	uint64_t name; /* the random name under which the groups were told of it */
+	/* The first request id of the truncation's punches, whichever leader sends them. */
 	uint64_t client[2], seq;
 };
 

@@ -1,4 +1,7 @@
-/* The messages of multi_get.h. */
+/*
+ * Encodes and decodes the messages of OPC_OBJ_MULTI_GET, which reads many objects at once
+ * (multi_get.h).
+ */
 #include "proto/object/multi_get.h"
 
 #include <daos_errno.h>

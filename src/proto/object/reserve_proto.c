@@ -1,11 +1,14 @@
-/* The messages of reserve_proto.h. */
+/*
+ * Encodes and decodes the messages of OPC_OBJ_RESERVE, which sets space and quota aside
+ * (reserve_proto.h).
+ */
 #include "proto/object/reserve_proto.h"
 
 #include <daos_errno.h>
 
 #include "base/ids/usage.h"
 
-/* Sums of such amounts do not overflow. */
+/* The largest amount in a message, so that sums of amounts cannot overflow. */
 #define AMOUNT_MAX (1ull << 56)
 
 static uint64_t

@@ -12,33 +12,36 @@
 enum { RESERVE_LEASE_MS = 30000, RESERVE_ACCOUNT_MAX = 128 };
 
 enum reserve_op : uint8_t {
-	/* Begin with this space, in place of the container's earlier reservation. -DER_NOSPACE. */
+	/* Begin a reservation of this space, in place of the container's earlier one.
+	 * -DER_NOSPACE. */
 	RESERVE_SPACE,
 	/* Add these accounts, if any. -DER_NONEXIST: the target has no such reservation. */
 	RESERVE_QUOTA,
 	RESERVE_END,
-	/* For the delayed changes of the holder's session whose capability it carries. The id in
-	 * the head names the project. The reply is the struct grant_amount for further changes.
-	 * -DER_QUOTA_LIMIT: the caller has a limit of rates, and the grant is unchanged. */
+	/* Ask for a grant (grant_defs.h) for the delayed changes of the session whose capability
+	 * the request carries. The id in the head names the project. The reply is the struct
+	 * grant_amount for further changes. -DER_QUOTA_LIMIT: the caller has a rate limit, and the
+	 * grant is unchanged. */
 	RESERVE_GRANT,
 	RESERVE_OP_NR,
 };
 
-/* Also the reply to the first two: what is left of the reservation, or after -DER_NOSPACE what is
- * free. */
+/* An amount of space. It is also the reply to RESERVE_SPACE and RESERVE_QUOTA: what is left of the
+ * reservation, or after -DER_NOSPACE what is free. */
 struct reserve_space {
 	uint64_t heap_bytes;
 	uint64_t large_bytes; /* for the bulk tier, if the pool has one */
 };
 
-/* For the updates that this target leads, on all members together. */
+/* The quota to reserve in one account. It is for the updates that this target leads, on all members
+ * together. */
 struct reserve_account {
 	uint32_t project; /* 0: the whole container */
 	uint64_t bytes, file_nr;
 };
 
-/* Both kinds can also end with -DER_QUOTA_LIMIT, or -DER_BUSY if the quotas were not decided in
- * time. */
+/* The request. RESERVE_SPACE and RESERVE_QUOTA can also end with -DER_QUOTA_LIMIT, or with
+ * -DER_BUSY if the quotas were not decided in time. */
 struct obj_reserve {
 	struct obj_head head;
 	uint64_t id; /* of the reservation; random */

@@ -67,20 +67,21 @@ reset_keeps_remains(daos_obj_id_t oid)
 /* The limits of the lists in Mgmt.Loss, and of one request that adds to them. */
 enum { PROGRAM_RANGES_MAX = 4096, LOSS_HASHES_MAX = 1 << 17, LOSS_HASHES_PAGE = 4096 };
 
-/* Return the number that stands for a group in such a list. An object has that of its group 0. */
+/* Return the number that stands for a group in such a list. A whole object has the number of its
+ * group 0. */
 static inline uint64_t
 loss_hash(daos_obj_id_t oid, uint32_t group)
 {
 	return hash_combine(hash_combine(hash_u64(oid.hi), oid.lo), group);
 }
 
-/* One of these lists. */
+/* One of the lists of Mgmt.Loss, in ascending order. */
 struct loss_list {
 	uint64_t *v;
 	size_t nr;
 };
 
-/* Count the numbers up to and including this one. */
+/* Return how many elements of the list are at most `number`. */
 static inline size_t
 loss_list_rank(struct loss_list list, uint64_t number)
 {
@@ -105,6 +106,8 @@ loss_list_has(struct loss_list list, uint64_t hash)
 	return rank > 0 && list.v[rank - 1] == hash;
 }
 
+/* Tell whether a program allocated this id for itself. `ranges` has the first id and the end of
+ * each range. */
 static inline bool
 program_ranges_have(struct loss_list ranges, daos_obj_id_t oid)
 {

@@ -31,7 +31,8 @@ enum {
 };
 
 struct summary {
-	struct obj_groups set; /* prefix 0: no summary is stored, and the rest is 0 */
+	/* The used groups; prefix 0: no summary is stored, and the rest is 0. */
+	struct obj_groups set;
 	uint64_t generation; /* an epoch that grows with every change; writers carry it as proof */
 	uint64_t limit;      /* the highest dkey outside the home group that this proof covers */
 	uint64_t lowering;   /* not 0: proofs below this generation may cover more than limit */
@@ -59,7 +60,7 @@ summary_array(daos_obj_id_t summary)
 	return (daos_obj_id_t){.lo = summary.lo, .hi = summary.hi & ~MARK_OID_BITS};
 }
 
-/* It also holds for the object of a mark. */
+/* Tell whether this is the hidden object of a summary, or of a mark. */
 static inline bool
 oid_is_summary(daos_obj_id_t oid)
 {

@@ -1,4 +1,7 @@
-/* See use_proto.h. */
+/*
+ * Computes the token that names a client of a container, from the uuids of its handle and its node
+ * (use_proto.h).
+ */
 #include "proto/object/use_proto.h"
 
 static uint64_t

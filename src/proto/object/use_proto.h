@@ -1,5 +1,5 @@
 /*
- * The clients that use a container.
+ * Tokens that name the clients of a container.
  *
  * A client is a container handle on one node, named by client_token(), or one of the processes that
  * share such a handle (proto/hold_report.h).
@@ -18,8 +18,8 @@ struct use_clients {
 	uint64_t tokens[USE_CLIENTS_MAX];
 };
 
-/* Return a client's token. The high bits name the handle and the low bits the node, which are 0 for
- * node NULL. */
+/* Return a client's token. Its high bits name the handle, and its low bits the node. Those are 0 if
+ * node is NULL. */
 uint64_t client_token(const uuid_t handle, const uuid_t node);
 
 #endif

@@ -1,5 +1,7 @@
 /*
- * The codec of wide_proto.h.
+ * Encodes and decodes the requests and the stored values that arrays with many groups need
+ * (wide_proto.h). A summary names the groups that an array uses, and a mark records a truncation in
+ * progress (server/object/wide/README.md).
  *
  * A stored summary is, little-endian: version (4), the set's prefix and number of single groups (4
  * each), those groups (8 times 4), generation, limit and lowering (8 each), and the CRC-32C of all

@@ -16,36 +16,42 @@
 #define OBJ_COND_PAST_END (1ull << 27) /* it begins at the end or beyond it */
 /* No record of the extent has changed after obj_head.epoch. */
 #define OBJ_COND_UNCHANGED (1ull << 28)
-/* With either of the last two: the byte ends a truncation into a hole, so a quota lets it pass. */
+/* With OBJ_COND_PAST_END or OBJ_COND_UNCHANGED: the update writes the last byte of an array that
+ * was truncated into a hole, so a quota lets it pass. */
 #define OBJ_COND_NEW_END (1ull << 30)
 #define OBJ_COND_END_MASK                                                                          \
 	(OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED | OBJ_COND_NEW_END)
-/* With OBJ_RW_FORMER_END and any number of extents: none of them reaches beyond that end.
- * The leader looks once, and then stores an update without a condition. */
+/* With OBJ_RW_FORMER_END and any number of extents: none of them reaches beyond the array's present
+ * end. The leader checks that once, and then stores the update without a condition. */
 #define OBJ_COND_INSIDE (1ull << 29)
 
 /*
- * Spans also have these uses (server/object/wide/README.md):
- * - A query that names a truncation ends it if its span has no end, and an epoch as its beginning.
+ * How long a span lasts. A span is the range of cells that a write or truncation in progress covers
+ * (server/object/wide/README.md). A call may have to outlast the lease of a failed engine, and
+ * others wait just as long for a client that has died in its call.
+ *
+ * Two messages also use a span to carry the epoch at which a truncation has ended:
+ *
+ * - A query that names a truncation ends it if its span has no end, and that epoch as its
+ *   beginning.
  * - The reply to OBJ_RW_FORMER_END may have that epoch in sizes[1], or UINT64_MAX before the end.
  *   The replies to OPC_OBJ_SUMMARY and OPC_OBJ_GROUPS end with the same on request.
- *
- * A call may have to outlast the lease of a failed engine. Others wait as long for a client that
- * has died in its call.
  */
 enum { OBJ_SPAN_MS = 10000 };
 
 /* --- OPC_OBJ_SUMMARY, to the leader of the summary object, which the head names --- */
 
 enum summary_verb {
-	/* Cover groups first to last and dkey, with a generation above the request's. */
+	/* Make the summary cover the groups from `first` to `last` and `dkey`, with a generation
+	 * above the request's. */
 	SUMMARY_ENTER,
-	/* The same, and a limit that is too low becomes dkey. ENTER removes such a limit. */
+	/* Like SUMMARY_ENTER, but raise a limit that is too low to `dkey`. SUMMARY_ENTER removes
+	 * such a limit. */
 	SUMMARY_EXTEND,
 	SUMMARY_LOWER,   /* set the limit to dkey, and begin lowering */
 	SUMMARY_CONFIRM, /* end the lowering that began with this generation */
 	SUMMARY_CLOSE,
-	SUMMARY_DROP, /* if it is closed, and still of this generation */
+	SUMMARY_DROP, /* remove the summary if it is closed, and still of this generation */
 	/* These two reply without a summary. */
 	SUMMARY_TRUNCATE, /* remove the cells from size on */
 	SUMMARY_FINISH,   /* go on with the truncation whose mark is stored */
@@ -93,7 +99,7 @@ struct spread_req {
 	bool is_punch;
 	uint32_t nr;
 	const uint8_t *groups; /* nr numbers of 2 bytes, little-endian */
-	const uint8_t *dkeys;  /* the dkey of 8 bytes for each punch; NULL: it is of the object */
+	const uint8_t *dkeys;  /* an 8-byte dkey for each punch; NULL: they punch the object */
 	/* If not 0, the last entry is the home group. It gets a plain punch with this sequence
 	 * number, once all others have a final answer. */
 	uint64_t home_seq;
@@ -109,7 +115,7 @@ enum spread_state {
 struct spread_rep {
 	uint32_t nr;
 	const uint8_t *states;      /* enum spread_state */
-	struct obj_query_rep found; /* by those that are done */
+	struct obj_query_rep found; /* the merged answers of the groups that are done */
 };
 static inline struct obj_head *
 spread_head(struct spread_req *m)

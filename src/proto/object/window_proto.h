@@ -38,7 +38,7 @@ struct staged_req {
 	uint64_t ids[WINDOW_PIECES_MAX];
 };
 
-/* The reply has one for each id. If a piece is neither staged nor stored, the status is
+/* The reply has one of these for each id. If a piece is neither staged nor stored, the status is
  * WINDOW_NOT_READY instead. */
 struct piece_state {
 	bool is_staged;   /* false: it was an overwrite, and is stored */

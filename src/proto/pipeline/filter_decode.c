@@ -1,4 +1,6 @@
-/* Decoding and checking filters. What passes here can be evaluated on any row, at a bounded cost.
+/*
+ * Decodes and checks the filters that a client sends with a pipeline request. What passes here can
+ * be evaluated on any row, at a bounded cost.
  */
 #include <stdlib.h>
 
@@ -72,7 +74,8 @@ leaf_decode(struct decoder *d, struct filter_part *p)
 	return 0;
 }
 
-/* Matching takes up to as many steps for each byte of the text as the pattern has bytes. */
+/* Limit the total length of the patterns of LIKE. For each byte of the text, matching takes up to
+ * as many steps as the pattern has bytes. */
 static int
 pattern_check(struct decoder *d, const struct filter_part *pattern)
 {
@@ -100,7 +103,7 @@ takes(enum filter_op op, const struct filter_part *operand)
 	return op <= FILTER_ISNOTNULL ? operand->op == FILTER_AKEY : operand->kind == KIND_BOOL;
 }
 
-/* The nth operand of p has been decoded. */
+/* Check the nth operand of the function p, which has just been decoded. */
 static int
 operand_check(struct decoder *d, const struct filter_part *p, uint32_t n,
 	      const struct filter_part *operand)

@@ -1,5 +1,5 @@
 /*
- * Evaluating filters on a row.
+ * Evaluates the filters of a pipeline request on a row, which is a dkey with its values.
  *
  * A key or value that is missing, or too short for its type, is null. Arithmetic on null gives
  * null, a comparison with null is false, and an aggregation leaves null out. Integers wrap around.
@@ -139,7 +139,7 @@ apply(const struct filter_part *p, union filter_value *a, const union filter_val
 		return -DER_DIV_BY_ZERO;
 	else if (p->kind == KIND_UINT)
 		a->u /= b->u;
-	else if (b->i == -1) /* the processor traps on the least number */
+	else if (b->i == -1) /* dividing the least number by -1 would trap */
 		a->u = -a->u;
 	else
 		a->i /= b->i;
@@ -187,7 +187,8 @@ order_of(enum filter_kind kind, const union filter_value *a, const union filter_
 	return sign < 0 ? LESS : sign > 0 ? GREATER : a->len == b->len ? EQUAL : UNORDERED;
 }
 
-/* A later % makes all earlier ones final, so one point to return to is enough. */
+/* Return whether the text matches a pattern of LIKE. Once a later % is reached, no earlier % has to
+ * match more, so one point to return to is enough. */
 static bool
 like(const union filter_value *text, const union filter_value *pattern, uint64_t *steps)
 {

@@ -1,10 +1,12 @@
-/* What the decoder of filters hands to their evaluation. */
+/*
+ * The decoded form of a pipeline's filters, which the decoder passes to the evaluation (filter.h).
+ */
 #ifndef PROTO_PIPELINE_FILTER_INTERNAL_H
 #define PROTO_PIPELINE_FILTER_INTERNAL_H
 
 #include "proto/pipeline/filter.h"
 
-/* What a tree yields. */
+/* The kind of value that a tree of operations yields. */
 enum filter_kind : uint8_t { KIND_UINT, KIND_INT, KIND_REAL, KIND_BYTES, KIND_BOOL, KIND_TOTAL };
 
 union filter_value {
@@ -17,6 +19,7 @@ union filter_value {
 	};
 };
 
+/* One node of a tree. Its operands follow it in the array. */
 struct filter_part {
 	enum filter_op op;
 	enum filter_kind kind;
@@ -27,7 +30,7 @@ struct filter_part {
 	uint64_t off, len;
 };
 
-/* Read bytes as a value of a type. False: they are too few. */
+/* Read bytes as a value of a type. Returns false if there are too few bytes. */
 bool filter_value_of(enum filter_type type, const uint8_t *bytes, size_t len,
 		     union filter_value *ret_v);
 

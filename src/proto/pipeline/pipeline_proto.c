@@ -1,4 +1,7 @@
-/* The messages of pipeline_proto.h. */
+/*
+ * Encodes and decodes the messages of OPC_OBJ_PIPELINE, which lists dkeys through filters
+ * (pipeline_proto.h).
+ */
 #include "proto/pipeline/pipeline_proto.h"
 
 #include <sys/param.h>

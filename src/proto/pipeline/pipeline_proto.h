@@ -25,10 +25,10 @@ enum {
 struct pipeline_req {
 	struct obj_head head;
 	uint8_t anchor[OBJ_ANCHOR_BYTES];
-	bool want_set;   /* home group */
+	bool want_set;   /* ask the home group for the set of used groups */
 	uint32_t max_nr; /* rows wanted. Aggregations go on beyond them. */
-	/* A dkey that contains these bytes may stand for a long key, which only clients can read.
-	 */
+	/* A dkey that contains these bytes may be an alias for a long key, which only clients can
+	 * resolve. */
 	d_iov_t alias_mark;
 	d_iov_t filters;
 	uint32_t iod_nr;

@@ -1,4 +1,4 @@
-/* Credentials: see credential.h. */
+/* Signs and verifies credentials, by which an agent vouches for a user's name (credential.h). */
 #include <stdlib.h>
 
 #include <openssl/crypto.h>

@@ -1,4 +1,7 @@
-/* The table of senders. An engine cannot register an opcode that has no row here. */
+/*
+ * The table that says who may send each opcode in a secure system (senders.h). An engine cannot
+ * register an opcode that has no row here.
+ */
 #include <stddef.h>
 
 #include "net/rpc/rpc.h"

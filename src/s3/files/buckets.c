@@ -1,7 +1,9 @@
 /*
- * The pool and its open containers. A user's requests share a container's handle, which keeps the
- * management service out of their way. A thread closes a handle soon after its last use, because an
- * open handle keeps everybody from destroying the container.
+ * Connects to the pool, and opens, creates and destroys the containers that are the buckets.
+ *
+ * A user's requests share one handle of a container, so they need not call the management service.
+ * A thread closes a handle soon after its last use, because an open handle keeps everybody from
+ * destroying the container.
  */
 #include "s3/files/files.h"
 
@@ -94,8 +96,9 @@ layout_check(struct bucket *b)
 	return rc;
 }
 
-/* Only the owner gets an exclusive handle, so the gateway owns its user's empty container for that
- * moment. The first change of the owner changes nothing, and proves that the last is allowed. */
+/* Open a user's empty container exclusively, in order to destroy it. Only the owner gets an
+ * exclusive handle, so the gateway makes itself the owner for that moment. It first sets the owner
+ * to the same user. That changes nothing, and proves that it may give the container back. */
 static int
 open_as_owner(daos_handle_t poh, struct bucket *b)
 {
@@ -193,7 +196,8 @@ find_locked(struct buckets *all, const struct user *user, const char *name)
 	return at;
 }
 
-/* The caller gets a reference, and new requests no longer find the bucket. */
+/* Take a bucket out of the list, so that new requests no longer find it. The caller gets a
+ * reference. */
 static struct bucket *
 unlist_locked(struct bucket **at)
 {
@@ -207,7 +211,8 @@ unlist_locked(struct bucket **at)
 	return b;
 }
 
-/* The listed bucket of that name. If there is none, fresh becomes it. */
+/* Return the user's listed bucket of that name, with a reference. If there is none, `fresh` is
+ * listed and returned, unless it is NULL. */
 static struct bucket *
 bucket_share(struct buckets *all, const struct user *user, const char *name, struct bucket *fresh)
 {
@@ -247,8 +252,10 @@ bucket_is_current(struct bucket *b)
 	return same && user_rights_in(b->user, b->coh, &rights) == 0 && rights == b->rights;
 }
 
-/* A handle outlives a change of its container's label or ACL, and steady requests keep it open for
- * ever. If they are no longer known to be right, new requests open the container by its label. */
+/* Return whether the open bucket still has its name, and its user the same rights. A handle
+ * outlives a change of its container's label or ACL, and steady requests keep it open for ever. If
+ * either has changed or cannot be read, the bucket leaves the list, and new requests open the
+ * container by its label. */
 static bool
 name_confirm(struct buckets *all, struct bucket *b)
 {
@@ -476,7 +483,7 @@ bucket_check_removable(struct bucket *b)
 	return root_check_empty(b);
 }
 
-/* That of any user. False: there is none. */
+/* Take one bucket of that name, of any user, out of the list. Returns false if there is none. */
 static bool
 bucket_forget(struct buckets *all, const char *name)
 {

@@ -1,4 +1,7 @@
-/* Trees that hold only directories. S3 sees no key in them, so they must stand in nobody's way. */
+/*
+ * Finds and removes trees that hold only directories. S3 shows no key in such a tree, so it must
+ * not keep a bucket from being deleted, or an object from being stored under its name.
+ */
 #include "s3/files/files.h"
 
 enum { TREE_DEPTH_MAX = 128 };
@@ -51,7 +54,7 @@ root_check_empty(struct bucket *b)
 	return rc == EACCES ? ENOTEMPTY : rc;
 }
 
-/* The check comes first, so that a refused key changes nothing. */
+/* The whole tree is checked before anything is removed, so that a refused key changes nothing. */
 int
 tree_remove_empty(struct bucket *b, dfs_obj_t *parent, const char *name)
 {

@@ -1,4 +1,7 @@
-/* Buckets, objects and uploads as containers, files and directories. Results are errno values. */
+/*
+ * Stores S3's buckets, objects and multipart uploads as containers, files and directories
+ * (../README.md). Unless a comment says otherwise, functions return 0 or an errno value.
+ */
 #ifndef S3_FILES_FILES_H
 #define S3_FILES_FILES_H
 
@@ -40,7 +43,7 @@ project_of_obj(dfs_t *dfs, dfs_obj_t *obj)
 	return dfs_project_of(dfs, oid);
 }
 
-/* --- users.c. NULL stands for the gateway's own user, whose rights the servers check. --- */
+/* --- users.c. A NULL user is the gateway's own, whose rights the servers check. --- */
 
 struct user {
 	char *name;
@@ -81,7 +84,7 @@ struct bucket {
 	struct bucket *next;
 	uint32_t user_nr;
 	uint64_t used_ns;
-	uint64_t named_ns; /* the container had this name and these rights then, or later */
+	uint64_t named_ns; /* the last time at which the name and rights were known to be current */
 	bool listed;       /* new requests find it */
 };
 
@@ -117,7 +120,7 @@ struct path {
 
 /* Open a subdirectory. ENOTDIR: it is something else, also a symbolic link. */
 int dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
-/* The same, but it is created if it is missing. path_prune() may remove it again. */
+/* Like dir_open(), but create the directory if it is missing. path_prune() may remove it again. */
 int dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
 /* Open the directory that holds a key, and with create make it if necessary. Call path_fini() in
  * any case. */
@@ -125,7 +128,7 @@ int path_open(struct bucket *b, const char *key, bool create, struct path *p);
 void path_fini(struct path *p);
 /* Remove the empty directories above the key for which dir_is_disposable() holds. */
 void path_prune(struct bucket *b, const char *key);
-/* May path_prune() remove this directory? It takes at most one request. */
+/* Tell whether path_prune() may remove this directory. That costs at most one request. */
 bool dir_may_go(struct bucket *b, dfs_obj_t *dir);
 /* Call fn for each name, in no order, until it returns something but 0. */
 typedef int (*name_fn_t)(const char *name, mode_t mode, void *arg);
@@ -146,7 +149,7 @@ struct object {
 	struct pairs meta; /* the fields of README.md that are still valid */
 	uint64_t size;
 	char etag[ETAG_BYTES];
-	bool trusts_stamp; /* set by a caller that does not need the size for certain */
+	bool trusts_stamp; /* set by a caller that accepts a size which may be outdated */
 };
 
 /* Read the object at a path. Returns ENOENT for anything that is no object. */
@@ -163,8 +166,8 @@ void object_fini(struct object *o);
 
 /* Record that a gateway has created this directory, which got that ctime. */
 void dir_mark_made(struct bucket *b, dfs_obj_t *parent, const char *name, struct timespec ctime);
-/* May the directory be removed once it is empty? It may if a gateway has created it, it is no
- * object, and no program has changed more than its names. */
+/* May the directory be removed once it is empty? It may if a gateway has created it, it is not
+ * itself an object, and no program has changed anything but the names in it. */
 bool dir_is_disposable(const struct object *o);
 
 /* What a write or delete expects of the present object. NULL: anything. */
@@ -173,8 +176,8 @@ struct conditions {
 };
 
 struct sink;
-/* Make the sink's data the object. It adds the fields of validity to meta.
- * ENODATA: `match` finds no object. */
+/* Store the sink's data as the object with this key. This adds the fields to meta that show whether
+ * the others are still valid. ENODATA: c->match is set, and there is no object. */
 int object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *meta,
 	       const struct conditions *c);
 /* Delete an object. A missing object is no error. */
@@ -183,8 +186,8 @@ int object_delete(struct bucket *b, const char *key, const struct conditions *c)
 int object_amend(struct bucket *b, const char *key, const char *const *prefixes,
 		 const struct pairs *with, const struct conditions *c);
 
-/* --- symlinks.c. reach is the prefix of the access key. Without --follow-symlinks, and where a
- * link loops or leaves the reach, the result is ENOENT. --- */
+/* --- symlinks.c. `reach` is the prefix to which the access key is limited. The result is ENOENT
+ * without --follow-symlinks, and where a link loops or leaves that prefix. --- */
 
 /* Open the file or directory that a key leads to. */
 int symlink_open(struct bucket *b, const char *reach, const char *key, dfs_obj_t **ret_obj,
@@ -195,7 +198,7 @@ int object_follow(struct bucket *b, const char *reach, const char *key, bool wit
 /* Return the result for a change that has found no object: SYMLINKED, or else ENOENT. */
 int symlink_refusal(struct bucket *b, const char *key);
 
-/* --- staging.c: data on its way to a name --- */
+/* --- staging.c: hidden directories (staging areas) for data that has no name yet --- */
 
 /* Open the staging area for a key. *ret_info, if not NULL, gets the defaults of the key's
  * directory. */
@@ -209,7 +212,8 @@ char *unique_name(char name[UPLOAD_ID_LEN + 1]);
 int staged_create(struct bucket *b, dfs_obj_t *dir, const char *name, const dfs_obj_info_t *info,
 		  dfs_obj_t **ret_file);
 
-/* Set bucket and key, zero the rest, and call sink_fini() in any case. */
+/* Receives the data of an object or part, in memory if it is small and otherwise in a file. Set
+ * bucket and key, zero the rest, and call sink_fini() in any case. */
 struct sink {
 	struct bucket *bucket;
 	const char *key;
@@ -224,7 +228,7 @@ struct sink {
 
 /* Append data. last: nothing follows. */
 int sink_write(struct sink *s, const void *data, size_t len, bool last);
-/* As dfs_whole_put(). */
+/* Give the sink's data a name, as dfs_whole_put() does. */
 int sink_publish(struct sink *s, dfs_obj_t *dir, const char *name, const struct pairs *meta,
 		 struct timespec time, const daos_obj_id_t *replaces);
 void sink_fini(struct sink *s);
@@ -266,15 +270,16 @@ void upload_fini(struct upload *u);
 /* List the keys of all uploads as names, with their ids as values, sorted. */
 int uploads_list(struct bucket *b, struct pairs *uploads);
 time_t upload_began(const char *id);
-/* Direct the sink to the part's place in the shared file, if that is safe. size may be UINT64_MAX.
- */
+/* Direct the sink to the part's place in the file that all parts share, if that is safe. size is
+ * UINT64_MAX if it is not known. */
 int part_begin(struct upload *u, uint32_t number, uint64_t size, struct sink *sink);
 int part_commit(struct upload *u, uint32_t number, struct sink *sink, struct pairs *meta);
 /* Mark the upload's parts in present, which has PART_NUMBER_MAX + 1 elements. */
 int parts_list(struct upload *u, bool *present);
 /* Read the records of parts. The caller sets their numbers. */
 int parts_get(struct upload *u, struct part *parts, uint32_t nr);
-/* End all writing to the shared file. If that holds exactly these parts, it becomes the sink's. */
+/* End all writing to the shared file. If it holds exactly these parts, it becomes the sink's
+ * file. */
 int upload_seal(struct upload *u, const struct part *parts, uint32_t nr, struct sink *sink);
 /* Open the file that holds a part, after upload_seal(). ESTALE: the part was sent again. */
 int part_open(struct upload *u, const struct part *part, struct object *o);
@@ -285,10 +290,10 @@ int uploads_expire(struct bucket *b);
 
 struct listing {
 	const char *prefix, *delimiter, *after; /* may be empty */
-	const char *reach;                      /* see symlinks.c */
+	const char *reach;                      /* the prefix to which the access key is limited */
 	uint32_t max;
 	/* Pages with the same id continue one listing, and may use what an earlier one has read.
-	 * With 0 only a page that begins exactly where one ended does so. */
+	 * With id 0, only a page that begins exactly where an earlier one ended does so. */
 	uint64_t id;
 	bool fresh;     /* this is a first page */
 	bool with_dirs; /* each directory is a common prefix, also without a delimiter */
@@ -307,7 +312,7 @@ struct listing {
 };
 
 struct cursors *cursors_create(void);
-/* Free those that nobody has continued. Returns whether any are left. */
+/* Free the saved listings that no client has continued. Returns whether any are left. */
 bool cursors_expire(struct cursors *all);
 int listing_read(struct bucket *b, struct listing *l);
 void listing_fini(struct listing *l);

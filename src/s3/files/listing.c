@@ -1,22 +1,26 @@
 /*
- * Keys in the order of their bytes. Directories are hashed, so a walk reads and sorts each one
- * whole, with a slash after the names of subdirectories. Between two pages the gateway keeps the
- * walk's stack as a cursor. A page that finds no cursor reads the directories again.
+ * Lists the keys of a bucket in the order of their bytes, as S3 demands. Directories are stored in
+ * the order of hashes, so a walk reads and sorts each one whole, with a slash after the names of
+ * subdirectories. Between two pages the gateway keeps the walk's stack as a cursor. A page that
+ * finds no cursor reads the directories again.
  */
 #include "base/compare.h"
 #include "s3/files/files.h"
 
 enum {
-	KEPT_NAMES_MIN = 2000, /* fewer are read again */
+	KEPT_NAMES_MIN = 2000, /* a cursor with fewer names left is not kept */
 	CURSORS_BYTES_MAX = 128 << 20,
 	CURSORS_MAX = 256,
 	CURSOR_IDLE_S = 60,
 	DEPTH_MAX = KEY_MAX / 2 + 1,
-	NESTED_LINKS_MAX = 2, /* to directories, below the prefix: each level multiplies the work */
+	/* How many nested symbolic links to directories a listing follows below its prefix. Each
+	 * level multiplies the work. */
+	NESTED_LINKS_MAX = 2,
 	LOG_LINES_PER_MINUTE = 10,
 };
 
-/* One directory. The empty name stands for the directory itself, if that is an object. */
+/* One directory on the walk's stack, with its sorted names. The empty name stands for the directory
+ * itself, if that is an object. */
 struct frame {
 	struct frame *up;
 	size_t path_len;
@@ -36,7 +40,7 @@ struct cursor {
 	size_t bytes;
 	char *prefix, *delimiter, *reach;
 	bool with_dirs;
-	uint32_t omitted_nr; /* symbolic links */
+	uint32_t omitted_nr; /* symbolic links that the listing has left out */
 	struct text omitted; /* the first of them, URL-encoded */
 	bool logged;
 	struct text after; /* the last key or common prefix that was given out */
@@ -92,7 +96,7 @@ cursors_create(void)
 	return all;
 }
 
-/* The newest one stays, however large it is. */
+/* Cursors go when they are old, too many or too large. The newest one stays however large it is. */
 bool
 cursors_expire(struct cursors *all)
 {
@@ -135,7 +139,8 @@ cursor_keep(struct cursors *all, struct cursor **cursor)
 	cursors_expire(all);
 }
 
-/* Other gateways may have served the pages in between. */
+/* Return whether the cursor can serve the listing's next page. It may be behind that page, because
+ * other gateways may have served the pages in between. */
 static bool
 cursor_fits(const struct cursor *c, const struct bucket *b, const struct listing *l)
 {
@@ -207,7 +212,8 @@ name_add(struct cursor *c, const char *name, size_t len, bool is_dir)
 	return 0;
 }
 
-/* What has gone, is closed to the user, or is in another container has no keys. */
+/* Return whether the error means that a name has no keys: it has gone, is closed to the user, or is
+ * in another container. */
 static bool
 is_absent(int rc)
 {
@@ -388,7 +394,8 @@ marker_add(struct bucket *b, struct cursor *c)
 	return rc == 0 ? name_add(c, "", 0, false) : rc == ENOENT ? 0 : rc;
 }
 
-/* Enter the directory whose key is in c->path. While the prefix names the way, nothing is read. */
+/* Enter the directory whose key is in c->path. It is not read if the prefix already names the next
+ * directory on the way. */
 static int
 frame_push(struct bucket *b, struct cursor *c)
 {
@@ -516,7 +523,7 @@ item_describe(void *arg, uint32_t i)
 	return item->gone ? 0 : rc;
 }
 
-/* The directories of a prefix must be valid names. */
+/* Returns true if a key can begin with this prefix. The directories in it must be valid names. */
 static bool
 prefix_is_possible(const char *prefix)
 {

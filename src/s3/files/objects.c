@@ -1,6 +1,9 @@
 /*
- * Objects: files with the fields of README.md. A program may change a file without knowing of
- * those, so each field counts only while the file is as it was when the field was stored.
+ * Reads, stores and deletes objects. An object is a file with fields, such as its ETag and its
+ * headers, in an extended attribute (README.md lists them).
+ *
+ * A program may change a file without knowing of those fields. So each field counts only while the
+ * file is as it was when the field was stored, which a stamp of its size and time shows.
  */
 #include <inttypes.h>
 
@@ -54,7 +57,8 @@ record_get(struct bucket *b, dfs_obj_t *dir, const char *name, bool with_data, s
 	return 0;
 }
 
-/* It ends like that of a multipart upload, so that no client takes it for an MD5. */
+/* Make an ETag for a file that has no valid stored one. It ends like that of a multipart upload, so
+ * that no client takes it for an MD5. */
 static void
 etag_invent(struct object *o)
 {
@@ -179,7 +183,8 @@ conditions_check(const struct conditions *c, const struct object *o)
 	return 0;
 }
 
-/* *ret_oid: the object for which the conditions hold, or zero for none. */
+/* Check a request's conditions against the object at that path. *ret_oid is the object for which
+ * they hold, or zero if none exists. */
 static int
 conditions_meet(struct bucket *b, const struct path *p, const struct conditions *c,
 		daos_obj_id_t *ret_oid)
@@ -286,7 +291,8 @@ put_once(struct bucket *b, const char *key, struct sink *sink, struct pairs *met
 	return rc == 0 || rc == ENOTDIR ? ESTALE : rc == ENOTEMPTY ? EISDIR : rc;
 }
 
-/* ENOENT: a delete has pruned a directory on the way. ESTALE: the name has changed. */
+/* This tries again after ENOENT, when a delete has removed a directory on the way, and after
+ * ESTALE, when the name has changed. */
 int
 object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *meta,
 	   const struct conditions *c)
@@ -300,7 +306,8 @@ object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *m
 	return rc == ENOENT || rc == ESTALE ? EAGAIN : rc;
 }
 
-/* The directory goes if it is empty. Otherwise it is as if it had never been an object. */
+/* Delete an object that is a directory. The directory is removed if it is empty. Otherwise it stays
+ * as if it had never been an object. */
 static int
 marker_delete(struct bucket *b, const struct path *p, const struct object *o)
 {

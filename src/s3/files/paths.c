@@ -1,5 +1,8 @@
-/* Keys as paths. A walk looks up one name at a time, and follows neither symbolic links nor links
- * to containers. */
+/*
+ * Treats the keys of objects as paths in the container's file system. It checks keys, opens and
+ * creates the directories on the way, and removes those that have become empty. A walk looks up one
+ * name at a time, and follows neither symbolic links nor links to containers.
+ */
 #include "s3/files/files.h"
 
 enum { NAMES_PER_READ = 512, AT_ONCE = 32, MAKE_TRIES = 8 };
@@ -55,7 +58,8 @@ dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_
 			return rc;
 		rc = dfs_create_as(b->dfs, parent, name, &what, ret_dir, &st);
 	}
-	/* If this fails, the directory stays when it is empty, as one of a program does. */
+	/* Mark the directory as made by the gateway. If that fails, the directory is not removed
+	 * when it becomes empty, just like one that a program has made. */
 	if (rc == 0)
 		dir_mark_made(b, parent, name, st.st_ctim);
 	return rc == EEXIST ? EAGAIN : rc;
@@ -97,7 +101,8 @@ path_fini(struct path *p)
 	obj_releasep(&p->dir);
 }
 
-/* ENOENT: go on with the directory above. */
+/* Remove a directory if it is empty and exists only for the keys in it. ENOENT: it is gone, so go
+ * on with the directory above. */
 static int
 prune_one(struct bucket *b, const char *key)
 {

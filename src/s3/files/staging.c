@@ -1,6 +1,9 @@
 /*
- * Staging areas: hidden directories for data that has no name yet. A file cannot move between
- * project directories, so each of those has its own area. The area of the root lists the others.
+ * Receives the data of new objects, and then gives it its name in one step. Meanwhile, large data
+ * is in a staging area, which is a hidden directory of the user.
+ *
+ * A file cannot move between project directories, so each of those has its own area. The area of
+ * the root lists the others.
  */
 #include <inttypes.h>
 
@@ -26,7 +29,8 @@ area_create_in(const struct bucket *b, dfs_t *dfs, dfs_obj_t *top, const char *n
 	return rc == EEXIST ? 0 : rc;
 }
 
-/* Most users may write only somewhere below the top. A second mount creates their area there. */
+/* Create the user's area through a second mount that overrides the permissions. Most users may
+ * write only somewhere below the top directory, where the area has to be. */
 static int
 area_create_for_user(const struct bucket *b, dfs_obj_t *top, const char *name)
 {
@@ -64,7 +68,8 @@ area_create(struct bucket *b, dfs_obj_t *top, const char *name)
 	return rc == EACCES && b->user != NULL ? area_create_for_user(b, top, name) : rc;
 }
 
-/* EXDEV: there is no area, and the user cannot create it. */
+/* Open the user's area in the directory `top`, and create it if asked. EXDEV: the user has no area
+ * of their own there, and cannot create one. */
 static int
 area_in(struct bucket *b, dfs_obj_t *top, bool create, dfs_obj_t **ret_area)
 {
@@ -79,7 +84,7 @@ area_in(struct bucket *b, dfs_obj_t *top, bool create, dfs_obj_t **ret_area)
 		rc = dir_open(b, top, name, ret_area);
 	if (rc != 0)
 		return rc == EACCES || rc == ENOTDIR ? EXDEV : rc;
-	/* The owner of the area could change what is uploaded. */
+	/* The area must belong to the user, because another owner could change what is uploaded. */
 	dfs_stat_known(*ret_area, &st);
 	if (st.st_uid == uid)
 		return 0;
@@ -145,7 +150,7 @@ area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
 	}
 	if (rc == ENOENT || (rc == ENOTDIR && !create))
 		rc = 0;
-	if (rc == 0 && create) /* who cannot store the key gets no room for its data */
+	if (rc == 0 && create) /* a user who cannot store the key may not stage data */
 		rc = dfs_permits(dir, W_OK | X_OK, false);
 	if (rc == 0 && ret_info != NULL)
 		rc = dfs_obj_get_info(b->dfs, dir, ret_info);
@@ -214,7 +219,7 @@ staged_create(struct bucket *b, dfs_obj_t *dir, const char *name, const dfs_obj_
 			info->doi_file_oclass_id, info->doi_chunk_size, NULL, ret_file);
 }
 
-/* --- sinks --- */
+/* --- sinks, which take the data of one new object --- */
 
 static int
 sink_stage(struct sink *s)

@@ -1,6 +1,7 @@
 /*
- * Reading through symbolic links. A walk turns a key into one without links, and looks up no name
- * outside the access key's prefix and the directories above that. Changes never follow a link.
+ * Lets the gateway read objects through symbolic links. A walk turns a key into one without links,
+ * and looks up no name outside the access key's prefix and the directories above that. Changes
+ * never follow a link.
  */
 #include <limits.h>
 
@@ -12,11 +13,12 @@ struct walk {
 	struct bucket *bucket;
 	const char *reach;
 	uint32_t hops_left;
-	struct text rest; /* from off on, the names that are still ahead */
+	struct text rest; /* the names that are still to be looked up, from `off` on */
 	size_t off;
 	dfs_obj_t *obj;
 	bool is_dir;
-	char key[KEY_MAX + 2]; /* of obj: empty, or with a final slash if it is a directory */
+	/* The key of obj. It is empty for the root, and has a final slash for another directory. */
+	char key[KEY_MAX + 2];
 };
 
 static void
@@ -65,7 +67,8 @@ step_up(struct walk *w)
 	return walk_reopen(w);
 }
 
-/* The gateway cannot know what an absolute path means on a client. */
+/* Put the link's target before the remaining names. An absolute target gives ENOENT, because the
+ * gateway cannot know what such a path means on a client. */
 static int
 link_expand(struct walk *w, dfs_obj_t *link)
 {
@@ -112,7 +115,7 @@ step_down(struct walk *w, const char *name)
 	return rc == ENODATA ? 0 : rc ?: ENOENT;
 }
 
-/* ELOOP: it has met more links than hops_left. */
+/* Resolve the key name by name. ELOOP: the walk has met more links than hops_left. */
 static int
 walk_run(struct walk *w, const char *key)
 {

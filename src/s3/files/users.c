@@ -1,6 +1,7 @@
 /*
- * The Unix users to whom keys are tied. A record never changes and is never freed, so its address
- * identifies it. A user whose groups or rights in the pool have changed gets a new one.
+ * Looks up the Unix users as whom access keys act, and caches them with their groups and rights. A
+ * user's record never changes and is never freed, so its address identifies it. A user whose groups
+ * or rights in the pool have changed gets a new one.
  */
 #include <grp.h>
 #include <pwd.h>
@@ -39,7 +40,8 @@ user_destroyp(struct user **user)
 	free(u);
 }
 
-/* An ACL can refuse a group, so a name that cannot be read is an error. */
+/* Look up the user's groups and their names. Returns false if a name cannot be read. That must be
+ * an error, because an ACL can refuse access to a group. */
 static bool
 groups_resolve(struct user *u)
 {
@@ -84,7 +86,8 @@ resolver_run(void *arg)
 	return groups_resolve(u) ? u : NULL;
 }
 
-/* A directory service may take long, and its library needs a whole stack. */
+/* Look up the user on a thread of its own. A directory service may take long, and its library needs
+ * more stack than a coroutine has. */
 static int
 user_resolve(struct user *u)
 {

@@ -1,6 +1,7 @@
 /*
- * The body of a request. The connection decodes and hashes it into one block while the job writes
- * the other. The job gets the last block only when length, signatures and checksums are right.
+ * Receives the body of a request. Each request has a job, a coroutine that runs its operation. The
+ * connection decodes and hashes the body into one block while the job stores the other block. The
+ * job gets the last block only when length, signatures and checksums are right.
  */
 #include <inttypes.h>
 
@@ -13,8 +14,8 @@ enum { APART_BYTES_MIN = 4 << 20, HASHER_POLL_NS = 250000 };
 
 /* --- hashing --- */
 
-/* MD5 takes longer than all else, so another thread hashes large blocks. Few transfers have them.
- */
+/* Return whether another thread hashes the body's blocks. MD5 takes longer than all other work, so
+ * that pays for large blocks. Only few transfers at a time have those. */
 static bool
 hashes_apart(const struct body *b)
 {

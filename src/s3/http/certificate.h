@@ -1,4 +1,6 @@
-/* The certificate of HTTPS. It belongs to the process, because GnuTLS's callback has no argument.
+/*
+ * The gateway's certificate for HTTPS. It is a global, because GnuTLS passes no argument of ours to
+ * its callback.
  */
 #ifndef S3_HTTP_CERTIFICATE_H
 #define S3_HTTP_CERTIFICATE_H
@@ -7,7 +9,8 @@
 
 #include "s3/gateway.h"
 
-/* Read the two files for all new connections. After a failure the old certificate stays. */
+/* Read the certificate and its key from their files, for all new connections. After a failure the
+ * old certificate stays. */
 bool certificate_load(const struct settings *conf, struct text *why);
 gnutls_certificate_retrieve_function2 certificate_give;
 

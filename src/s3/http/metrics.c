@@ -1,4 +1,7 @@
-/* Counters, and their page in the text format of Prometheus. */
+/*
+ * Counts the gateway's requests and bytes, and serves the counters as /metrics in the text format
+ * of Prometheus.
+ */
 #include "toolkit/metrics/prom.h"
 #include "toolkit/web/web.h"
 #include "s3/http/request.h"

@@ -1,4 +1,7 @@
-/* Replies: whole ones, streams and errors. */
+/*
+ * Builds the reply to a request. A reply is a whole document, a stream that is sent block by block,
+ * or an error document.
+ */
 #include "s3/http/request.h"
 
 enum { SILENCE_S = 5 };
@@ -87,7 +90,8 @@ error_write(struct request *r)
 	text_str(t, "</Error>");
 }
 
-/* The query is left out, because that of a presigned URL gives access. */
+/* Log the request. The query is left out, because whoever knows the query of a presigned URL has
+ * access. */
 static void
 request_log(const struct request *r)
 {

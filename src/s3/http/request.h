@@ -1,7 +1,7 @@
 /*
- * A request, as its job sees it. The job reads the body and sends the reply in straight-line code,
- * while libmicrohttpd moves the bytes on the same thread. Functions that take a request return 0,
- * or FAILED when they have set its error.
+ * One HTTP request. Its handler runs as a coroutine, the job, which reads the body and sends the
+ * reply in straight-line code. libmicrohttpd transfers the bytes on the same thread. Functions that
+ * take a request return 0, or FAILED when they have set its error.
  */
 #ifndef S3_HTTP_REQUEST_H
 #define S3_HTTP_REQUEST_H
@@ -31,19 +31,19 @@ struct body {
 	bool too_long, is_chunked;
 	uint64_t size; /* as declared, without the framing of aws-chunked */
 	uint64_t limit, got;
-	char *filling, *full; /* the job has the second */
+	char *filling, *full; /* two blocks: the connection fills one while the job has the other */
 	size_t filled, block_bytes;
 	struct chunked chunked;
 	struct digest md5, sha256, sum;
 	struct {
-		pthread_t thread; /* while it runs, it owns those three */
+		pthread_t thread; /* while it runs, it owns the three digests */
 		bool running;
 		const char *bytes;
 		size_t len;
 	} hasher;
 	const char *expected_sum; /* NULL: there is none, or it is in the trailer */
 	bool sum_in_trailer;
-	char etag[DIGEST_TEXT_MAX], checksum[DIGEST_TEXT_MAX]; /* after the last block */
+	char etag[DIGEST_TEXT_MAX], checksum[DIGEST_TEXT_MAX]; /* set after the last block */
 };
 
 struct reply {
@@ -67,7 +67,7 @@ struct request {
 	bool admitted;           /* the body may come */
 	bool expects_continue, authenticated;
 	size_t block_bytes;
-	_Atomic uint32_t *block_users; /* that count this request; NULL: it has no blocks */
+	_Atomic uint32_t *block_users; /* the counter that includes it; NULL: it has no blocks */
 	uint64_t began_ns;
 	char id[17], method[8];
 	char *target;         /* as sent */
@@ -82,7 +82,7 @@ struct request {
 	uint32_t operation;
 	struct sigv4 signature;
 	struct s3_key access;
-	const struct user *user; /* of that key */
+	const struct user *user; /* the user of that access key */
 	struct bucket *bucket;
 	struct body body;
 	struct reply reply;
@@ -110,16 +110,18 @@ void fault_of_errno(struct fault *f, int rc, const char *missing);
 /* Set the fault for the result LINKED. It names the link that the key reaches. */
 void fault_of_link(struct fault *f, struct bucket *b, const char *key);
 #define fail(r, ...) (fault_set(&(r)->fault, __VA_ARGS__), FAILED)
-/* The same for a request; 0 gives 0. */
+/* Call fault_of_errno() for a request, and return FAILED. If rc is 0, just return 0. */
 int fail_errno(struct request *r, int rc, const char *missing);
 
 /* --- server.c --- */
 
-/* Start the threads. errno. */
+/* Start the threads. Returns 0 or an errno value. */
 int server_start(struct gateway *gw, void (*handle)(struct request *r));
-/* Accept connections until one of these blocked signals other than SIGHUP. errno. */
+/* Accept connections until one of these blocked signals arrives, other than SIGHUP. Returns 0 or an
+ * errno value. */
 int server_run(struct gateway *gw, int listener, const sigset_t *signals);
-/* In a job: let the connection go on. The second then sleeps until that has done something. */
+/* A job calls these to let its connection transfer more. request_wait() then also sleeps until the
+ * connection has done something. */
 void request_resume(struct request *r);
 void request_wait(struct request *r);
 /* Return the size of the two blocks for a transfer, which is at most that of the transfer. */
@@ -129,8 +131,8 @@ size_t request_block_bytes(struct request *r, uint64_t transfer_bytes);
 
 /* Prepare to read. The checksum is that of the request, or else of the given algorithm. */
 int body_begin(struct request *r, uint64_t limit, enum algorithm algorithm, bool sum_is_of_body);
-/* Get the next block, which is valid until the next call. The last comes only from a verified
- * body. */
+/* Get the next block of the body, which is valid until the next call. The last block is returned
+ * only after the whole body has been verified. */
 int body_next(struct request *r, const char **ret_data, size_t *ret_len, bool *ret_last);
 /* Parse the whole body as a document with this root. With optional, an empty body gives NULL. */
 int body_xml(struct request *r, const char *root, bool optional, struct xml **ret_doc);
@@ -147,7 +149,8 @@ void reply_etag(struct request *r, const char *etag);
 struct text *reply_xml(struct request *r, const char *root);
 int reply_xml_end(struct request *r, const char *root);
 void reply_stream(struct request *r, uint64_t size);
-/* Wait until the block before is sent, and queue this one. False: the client has gone. */
+/* Wait until the previous block has been sent, and queue this one. Returns false if the client has
+ * gone. */
 bool reply_send(struct request *r, const char *block, size_t len);
 /*
  * Keep the client from timing out. Call it now and then during long work that ends with an XML
@@ -165,11 +168,11 @@ int keyring_read(struct gateway *gw, const struct s3_keys *known, struct s3_keys
 /* Has the management service answered lately? It waits only briefly. */
 bool keyring_is_current(struct gateway *gw);
 int auth_verify(struct request *r);
-/* Is the request's key still valid? */
+/* Check that the request's access key is still valid. */
 int auth_renew(struct request *r);
 int auth_permits(struct request *r, const char *bucket, bool write);
-/* Is this object, or all that has this prefix, within the key's prefix? If not, it sets the fault.
- */
+/* Tell whether this object key, or all keys with this prefix, are within the prefix of the
+ * request's access key. If not, set the fault. */
 bool auth_reaches(const struct request *r, const char *key, struct fault *f);
 
 /* --- metrics.c --- */

@@ -1,11 +1,15 @@
-/* Operations on buckets. */
+/*
+ * Serves the S3 operations on whole buckets: listing, creating and deleting them. It also gives
+ * fixed answers about features that the gateway lacks, such as versioning.
+ */
 #include <arpa/inet.h>
 
 #include "s3/ops/ops.h"
 
 enum { BUCKETS_PAGE_MAX = 10000 };
 
-/* ENOENT: it is no bucket for this user. The root keeps the atime of its creation. */
+/* Get the time at which a bucket was created, which is the atime of its root directory. ENOENT: the
+ * container is no bucket for this user. */
 static int
 bucket_created(const struct request *r, const char *name, time_t *ret_time)
 {

@@ -1,7 +1,8 @@
 /*
- * Cross-origin requests of browsers. A bucket's rules are an XML document in an attribute of its
- * container. A preflight request has no signature, so the rules are cached, and reading them keeps
- * no container open.
+ * Answers the cross-origin (CORS) requests of browsers, and serves the operations that change a
+ * bucket's rules for them. A bucket's rules are an XML document in an attribute of its container. A
+ * preflight request has no signature, so the rules are cached, and reading them keeps no container
+ * open.
  */
 #include <strings.h>
 
@@ -16,7 +17,9 @@ enum {
 	RULES_BYTES_MAX = 32 << 10,
 	SLOTS = 256,
 	TRUSTED_S = 2,
-	UNSIGNED_READS_PER_S = 100, /* requests without a key cannot flood the management service */
+	/* At most so many reads of rules a second serve requests without a signature, so that they
+	 * cannot flood the management service. */
+	UNSIGNED_READS_PER_S = 100,
 };
 
 struct cors_cache {
@@ -60,7 +63,7 @@ rules_remember(const struct request *r, const char *rules, uint64_t read_ns)
 	pthread_mutex_unlock(&r->gw->cors->lock);
 }
 
-/* The result is a DER code. */
+/* Read the container's rules. Returns a DER code, not an errno. */
 static int
 rules_read(daos_handle_t coh, struct text *rules)
 {
@@ -131,7 +134,7 @@ rules_store(struct request *r, const char *rules)
 
 /* --- applying them --- */
 
-/* A pattern has at most one star. */
+/* Return whether the text matches the pattern, which has at most one star. Case is ignored. */
 static bool
 pattern_matches(const char *pattern, const char *text)
 {

@@ -1,4 +1,4 @@
-/* Deleting one object, or up to a thousand. */
+/* Serves DeleteObject, and DeleteObjects, which deletes up to a thousand objects in parallel. */
 #include "s3/ops/ops.h"
 
 int

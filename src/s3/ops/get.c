@@ -1,4 +1,7 @@
-/* Reading objects: their data, headers and attributes. */
+/*
+ * Serves GetObject, HeadObject and GetObjectAttributes, with their conditions, ranges and part
+ * numbers.
+ */
 #include "s3/ops/ops.h"
 
 struct range {
@@ -16,7 +19,7 @@ header_with(const struct request *r, const char *prefix, const char *name)
 	return header(r, full);
 }
 
-/* RFC 9110, 13.2.2 */
+/* The order of the checks is that of RFC 9110, section 13.2.2. */
 enum verdict
 conditions_judge(const struct request *r, const char *prefix, const struct object *o)
 {
@@ -38,7 +41,7 @@ conditions_judge(const struct request *r, const char *prefix, const struct objec
 /* --- the parts that an object was uploaded in --- */
 
 struct part_reader {
-	const char *sizes, *checksums; /* the rest of d.parts and d.part-checksums */
+	const char *sizes, *checksums; /* what is left of the fields d.parts and d.part-checksums */
 	uint64_t repeats;
 	uint32_t number;
 	struct range part;
@@ -131,7 +134,8 @@ range_choose(struct request *r, const struct object *o, struct range *range)
 	return 0;
 }
 
-/* The last block is sent only if no program has written the file meanwhile. */
+/* Read one block of the object. After the last block, this fails if a program has written the file
+ * meanwhile, so that block is not sent. */
 static int
 block_read(struct request *r, const struct object *o, char *block, uint64_t off, size_t len,
 	   bool last)

@@ -1,4 +1,7 @@
-/* The listings of objects, of their versions and of uploads. */
+/*
+ * Serves the operations that list objects, their versions and multipart uploads. This file parses
+ * the parameters and writes the XML, and ../files/listing.c finds the keys.
+ */
 #include "s3/ops/ops.h"
 
 enum { TOKEN_ID_LEN = 16 };
@@ -116,7 +119,8 @@ markers_write(struct request *r, struct text *t, const struct listing *l, const 
 	CLEANUP(text_fini)
 	struct text probe = {0};
 
-	/* The client would go on from another key, and miss some. */
+	/* If the last key cannot be written exactly, the client would go on from another key, and
+	 * miss some. */
 	if (last != NULL && parameter(r, "encoding-type") == NULL && !text_xml(&probe, last))
 		return fail(r, "InvalidRequest",
 			    "A name cannot be written in XML. List with encoding-type=url.");
@@ -150,7 +154,7 @@ op_list_objects(struct request *r)
 	text_element(t, "Name", r->bucket_name);
 	if (is_v2)
 		version_2_write(r, t, &l);
-	else /* clients do not decode it */
+	else /* clients do not URL-decode the prefix in version 1 */
 		text_element(t, "Prefix", l.prefix);
 	if (!is_v2 && markers_write(r, t, &l, "Marker", "NextMarker") != 0)
 		return FAILED;

@@ -1,4 +1,8 @@
-/* What an object has besides its data: stored headers, a checksum, tags and the one ACL. */
+/*
+ * Handles what an object has besides its data: stored headers, a checksum, tags and the ACL. It
+ * copies them between requests and the object's fields, and serves the operations on tags and ACLs.
+ * The only ACL is "private".
+ */
 #include "s3/ops/ops.h"
 
 #define USER_PREFIX "x-amz-meta-"
@@ -34,7 +38,7 @@ field_add(struct pairs *meta, const char *prefix, const char *name, const char *
 
 /* --- headers --- */
 
-/* aws-chunked describes the request, not the object. */
+/* Store Content-Encoding without aws-chunked, which describes the request and not the object. */
 static void
 encoding_add(struct pairs *meta, const char *list)
 {
@@ -163,7 +167,7 @@ algorithm_take(struct request *r, enum algorithm *algorithm)
 
 /* --- tags --- */
 
-/* It sorts them, and adds them to the fields. */
+/* Check the tags, sort them, and add them to the fields in meta. */
 static int
 tags_accept(struct request *r, struct pairs *tags, struct pairs *meta)
 {

@@ -1,7 +1,12 @@
-/* The beginning and the end of multipart uploads. put.c has the parts. */
+/*
+ * Serves the operations that create, complete and abort a multipart upload, and that list its
+ * parts. put.c stores the parts.
+ */
 #include "s3/ops/ops.h"
 
-enum { PART_LIST_BYTES_MAX = 8 << 10 }; /* of each list in the object's fields */
+/* The lists of the parts' sizes and checksums are stored in the object's fields only up to this
+ * length. */
+enum { PART_LIST_BYTES_MAX = 8 << 10 };
 
 static int
 checksum_choose(struct request *r, struct pairs *meta)
@@ -147,7 +152,7 @@ completion_fini(struct completion *c)
 	pairs_fini(&c->meta);
 }
 
-/* The parts' numbers, and the ETag that follows from the list. */
+/* Read the parts' numbers from the request, and compute the object's ETag from their ETags. */
 static int
 list_parse(struct request *r, struct completion *c)
 {
@@ -210,7 +215,8 @@ parts_verify(struct request *r, const struct completion *c)
 	return 0;
 }
 
-/* An upload without an algorithm gets the CRC that this request names, if all parts have it. */
+/* Return the upload's checksum algorithm. An upload without one gets the CRC that this request
+ * names. checksum_join() then demands it of all parts. */
 static enum algorithm
 algorithm_settle(const struct request *r, struct completion *c)
 {
@@ -260,7 +266,8 @@ checksum_join(struct request *r, struct completion *c)
 	return 0;
 }
 
-/* Sizes as SIZE_REPEATS, and checksums, each followed by a dot. */
+/* Store the parts' sizes and checksums in the object's fields. A run of equal sizes is written as
+ * SIZE_REPEATS. Each item is followed by a dot. */
 static void
 parts_record(struct completion *c)
 {
@@ -355,7 +362,7 @@ op_complete_upload(struct request *r)
 	else if (upload_complete(r, &c) != 0 && !is_complete(r, &c))
 		return FAILED;
 	if (c.upload.dir != NULL)
-		upload_remove(&c.upload); /* what is left expires */
+		upload_remove(&c.upload); /* if this fails, the rest expires later */
 	text_printf(&location, "%s://%s", r->gw->conf.cert != NULL ? "https" : "http",
 		    or_empty(header(r, "host")));
 	text_url(&location, r->path, true);

@@ -15,7 +15,7 @@ enum { PAGE_MAX = 1000 };
 
 void request_handle(struct request *r);
 const char *operation_name(uint32_t operation);
-/* Can a file have this key, and may the request use it? */
+/* Check that a file can have this key, and that the request may use it. */
 int key_verify(struct request *r, const char *key);
 /* Parse a parameter or header that limits a page, cut to PAGE_MAX. */
 int page_size_parse(struct request *r, const char *name, const char *value, uint32_t *ret_max);
@@ -34,7 +34,8 @@ void headers_give(struct request *r, const struct pairs *meta);
 void checksum_add(struct pairs *meta, enum algorithm algorithm, const char *checksum);
 enum algorithm checksum_algorithm(const struct pairs *meta);
 const char *checksum_type(const struct pairs *meta);
-/* As headers of the reply, with this value; as elements. */
+/* Put an object's checksum into the reply's headers, with this value, or write it as XML
+ * elements. */
 void checksum_give(struct request *r, const struct pairs *meta, const char *checksum);
 void checksum_write(struct text *t, const struct pairs *meta);
 /* Get the algorithm that x-amz-checksum-algorithm names, if any. */
@@ -83,7 +84,8 @@ int op_get_attributes(struct request *r);
 /* --- put.c --- */
 
 struct conditions write_conditions(const struct request *r);
-/* Append a range of an object to the sink, and to the digests unless they are NULL. errno. */
+/* Append a range of an object to the sink, and to the digests unless they are NULL. Returns 0 or an
+ * errno value. */
 int range_copy(struct request *r, struct bucket *from, const struct object *o, uint64_t off,
 	       uint64_t len, struct sink *sink, struct digest digests[2], bool last);
 int op_put_object(struct request *r);

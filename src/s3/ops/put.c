@@ -1,4 +1,7 @@
-/* Writing objects and parts, from a body or from another object. */
+/*
+ * Serves PutObject, CopyObject, UploadPart and UploadPartCopy. The data comes from the request's
+ * body or from another object.
+ */
 #include "s3/ops/ops.h"
 
 struct conditions
@@ -29,7 +32,7 @@ body_expect(struct request *r, enum algorithm algorithm)
 	return body_begin(r, PUT_BYTES_MAX, algorithm, true);
 }
 
-/* It adds the ETag and the checksum to the fields. */
+/* Write the request's body to the sink, and add its ETag and its checksum to the fields in meta. */
 static int
 body_store(struct request *r, struct sink *sink, struct pairs *meta)
 {
@@ -181,7 +184,8 @@ range_copy(struct request *r, struct bucket *from, const struct object *o, uint6
 	return rc;
 }
 
-/* It adds the ETag and the checksum to the fields. */
+/* Copy a range of the source to the sink, and add its ETag and its checksum to the fields in
+ * meta. */
 static int
 source_store(struct request *r, const struct source *s, uint64_t off, uint64_t len,
 	     enum algorithm algorithm, struct sink *sink, struct pairs *meta)
@@ -217,7 +221,8 @@ result_write(struct request *r, const char *root, const struct pairs *meta, cons
 	return reply_xml_end(r, root);
 }
 
-/* The fields with that prefix come from the source, or with REPLACE from the request. */
+/* Follow the directive in the header `name`. The fields with that prefix come from the source, or
+ * with REPLACE from the request. */
 static int
 directive_follow(struct request *r, const char *name, const char *prefix, const struct source *s,
 		 int (*take)(struct request *r, struct pairs *meta), struct pairs *meta)
@@ -232,7 +237,8 @@ directive_follow(struct request *r, const char *name, const char *prefix, const 
 	return 0;
 }
 
-/* Clients change metadata in this way. The file stays, with its owner, mode and links. */
+/* Serve a copy of an object to itself, which is how clients change metadata. The file stays, with
+ * its owner, mode and links. */
 static int
 copy_to_itself(struct request *r, const struct source *s, const struct pairs *meta)
 {

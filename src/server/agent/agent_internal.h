@@ -1,4 +1,7 @@
-/* Between the files of the agent. */
+/*
+ * The parts of daos_agent, the daemon on each client node. It tells local programs where the
+ * servers are, signs their credentials, and renews the lease that keeps their handles open.
+ */
 #ifndef SERVER_AGENT_INTERNAL_H
 #define SERVER_AGENT_INTERNAL_H
 
@@ -11,7 +14,7 @@
 #include "runtime/os_clock.h"
 #include "server/agent/agent.h"
 
-/* --- attach.c: where the ranks are; for any thread --- */
+/* --- attach.c: the cache of the ranks' addresses; for any thread --- */
 
 struct attach;
 /* Create the cache of the system's addresses. conf and system must outlive it. */
@@ -24,16 +27,18 @@ void attach_doubt(struct attach *attach);
 uint32_t attach_system_tag(const struct attach *attach);
 /* As agent_reload(). */
 void attach_reload(struct attach *attach);
-/* Get a packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. In a
- * secure system it has a new key for the fabric. */
+/* Get a packed Mgmt__AttachInfoRep, which the caller frees. This blocks if it has to ask
+ * daos_server. After a failure, err has one line for the user. In a secure system, each reply has a
+ * new key for the fabric. */
 int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
-/* Get the key that came with it, asked for in the same way. Its expires_s is 0 in an insecure
- * system. */
+/* Get the agent's own key, which daos_server sends with the addresses. This may block too. The
+ * key's expires_s is 0 in an insecure system. */
 int attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN]);
 
 /* --- credential.c --- */
 
-/* Make the packed Mgmt__Credential of the socket's peer, malloced. key NULL: it is not signed. */
+/* Make a packed Mgmt__Credential for the process at the other end of the socket. The caller frees
+ * it. If key is NULL, it is not signed. */
 int credential_make(int fd, const struct mac_key *key, uint8_t **ret_buf, size_t *ret_len,
 		    char err[HTTP_ERR_LEN]);
 
@@ -49,7 +54,8 @@ struct nic {
 /* Create the state for choosing interfaces. conf must outlive it. NULL: no memory. */
 struct nics *nics_create(const struct agent_conf *conf);
 void nics_destroy(struct nics *nics);
-/* Choose an interface for a process. False: the client should go by its routes. */
+/* Choose an interface for a process. Returns false if the client should follow its routing table
+ * instead. */
 bool nics_choose(struct nics *nics, const char *server_uri, pid_t pid, struct nic *ret_nic);
 /* List the interfaces among which nics_choose() chooses, and return their number. */
 uint32_t nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct nic list[NICS_MAX]);
@@ -57,36 +63,42 @@ uint32_t nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct 
 /* --- holds.c: which handles the processes of this node have; for any thread --- */
 
 struct holds;
-/* Choose the directory in which the next agent will find the files: runtime_dir or /dev/shm. */
+/* Each held handle has a file. Choose the directory for those files, in which a restarted agent
+ * will find them: runtime_dir or /dev/shm. */
 const char *holds_parent(const char *runtime_dir, const char *key);
-/* Takes over what the last agent with the same key left in parent. 0 or -errno. */
+/* Open the table, with the handles that the last agent with the same key left in parent. Returns 0
+ * or -errno. */
 int holds_open(const char *parent, const char *key, struct holds **ret_holds);
 /* Free the table and remove its directory. The directory stays if a process still has a handle. */
 void holds_close(struct holds *holds);
 const char *holds_dir(const struct holds *holds);
 const uint8_t *holds_node(const struct holds *holds); /* the uuid of this node */
-/* Return a descriptor for a client, or -errno. The node holds the handle while that file is
- * open. */
+/* Return a descriptor of the handle's file for a client, or -errno. The node holds the handle as
+ * long as some process has that file open. */
 int holds_take(struct holds *holds, const uuid_t handle, uint32_t *ret_number);
-/* Forget the handles that no process has. Has the set changed since holds_list()? */
+/* Forget the handles that no process holds any more. Returns whether the set has changed since
+ * holds_list(). */
 bool holds_changed(struct holds *holds);
 /* As report(), list() and doubt() of struct lease_ops. */
 size_t holds_report(struct holds *holds, uint8_t *report);
 int holds_list(struct holds *holds, uuid_t **ret_handles, uint32_t *ret_nr);
 void holds_doubt(struct holds *holds, const uuid_t handle);
-/* Count the users of a shared handle as that AGENT_SHARE_ method says. FIND fails without any. */
+/* Update the count of processes that use a shared handle. method is one of AGENT_SHARE_*.
+ * AGENT_SHARE_FIND fails if the handle has no users. */
 int holds_use(struct holds *holds, const uuid_t handle, uint32_t method);
 
 /* --- shares.c: the connections that processes offer each other; for one thread --- */
 
 enum { SHARE_NR = 256 };
+/* One process's open connection, which other processes with the same key may reuse. */
 struct share {
 	uuid_t key, handle;
 	ProtobufCBinaryData offer; /* malloced */
-	bool opening;
+	bool opening;              /* a process is connecting, and has made no offer yet */
 	uint64_t until_ms;
 };
-/* Answer an AGENT_SHARE_ request from the socket's peer. The offer is lent until the next call. */
+/* Answer an AGENT_SHARE_ request from the socket's peer. *ret_offer points into `shares`, and is
+ * valid until the next call. */
 int shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd,
 		 const Agent__Request *req, ProtobufCBinaryData *ret_offer);
 

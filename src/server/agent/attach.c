@@ -1,4 +1,8 @@
-/* What daos_server says about the system, and a cache of it. Nobody asks under the lock. */
+/*
+ * Fetches the attach info from a daos_server, and caches it (attach.h). It tells clients the
+ * system's ranks and network. In a secure system, the answer also has the agent's key. The lock is
+ * never held while a server is asked.
+ */
 #define LOG_FACILITY "agent"
 #include <inttypes.h>
 #include <limits.h>
@@ -31,21 +35,23 @@ struct attach {
 	uint16_t port;
 	uint64_t cache_ms;
 	struct env env;
-	char met_file[PATH_MAX]; /* for met.h; its first line is the system's uuid */
+	/* The file with the remembered servers (met.h). Its first line is the system's uuid. */
+	char met_file[PATH_MAX];
 	_Atomic uint32_t system_tag;
 
-	pthread_mutex_t lock; /* all below */
+	pthread_mutex_t lock; /* guards all fields below */
 	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
 	size_t info_len;
 	struct mac_key key;
 	uint64_t asked_at_ms;
-	uint64_t took_ms; /* the last question */
-	struct stat cert; /* the file at the last question */
+	uint64_t took_ms; /* how long the last fetch took */
+	struct stat cert; /* of the certificate's file, at the last fetch */
 	bool doubted;
 };
 
-/* The servers with a replica of the management service are worth remembering, because the service
- * spreads those over the racks, and works only while most of them run. */
+/* Store the control addresses of the answer, so that they can be asked when no access point
+ * answers. The servers with a replica of the management service are worth remembering, because the
+ * service spreads those over the racks, and works only while most of them run. */
 static void
 servers_remember(const struct attach *attach, const Mgmt__AttachInfoRep *rep, const char *uuid)
 {
@@ -64,7 +70,7 @@ info_accept(struct attach *attach, const uint8_t *buf, size_t len, const char *u
 	    char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
-	char shown[UUID_STR_LEN] = "unknown"; /* release 7 shows none, and no servers either */
+	char shown[UUID_STR_LEN] = "unknown"; /* release 7 sends no uuid, and no servers either */
 	int rc = 0;
 
 	if (rep == NULL) {
@@ -169,7 +175,8 @@ cert_status(const struct attach *attach)
 	return attach->certs != NULL && stat(attach->certs->cert, &st) == 0 ? st : (struct stat){0};
 }
 
-/* Kubernetes replaces the files of a Secret, and sends no signal. */
+/* Return whether the certificate's file has changed since the last fetch. Kubernetes replaces the
+ * files of a Secret, and sends no signal. */
 static bool
 cert_has_changed_locked(const struct attach *attach)
 {
@@ -186,7 +193,7 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 	uint64_t begin_ms = monotonic_ms();
 	uint8_t *buf = NULL;
 	size_t len = 0;
-	bool refused = false; /* by the system */
+	bool refused = false; /* the system has refused this agent */
 	struct mac_key key;
 	int rc;
 
@@ -195,7 +202,8 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 	pthread_mutex_unlock(&attach->lock);
 	rc = info_fetch(attach, &buf, &len, &key, &refused, err);
 	pthread_mutex_lock(&attach->lock);
-	/* Also without an answer: else each process of a job would wait for the next attempt. */
+	/* Note the time even without an answer. Otherwise each process of a job would wait for
+	 * another attempt. */
 	attach->asked_at_ms = monotonic_ms();
 	attach->took_ms = attach->asked_at_ms - begin_ms;
 	if (refused) {
@@ -254,7 +262,8 @@ attach_reload(struct attach *attach)
 	pthread_mutex_unlock(&attach->lock);
 }
 
-/* Protobuf merges messages that follow each other, so the agent's part is appended. */
+/* Copy the cached info for a client, with a key for the fabric that the agent issues. Protobuf
+ * merges messages that follow each other, so the agent's part is simply appended. */
 static int
 info_copy_locked(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len)
 {

@@ -1,4 +1,7 @@
-/* The agent's telemetry_port: the counts of this node's clients that have registered. */
+/*
+ * Serves Prometheus metrics on the agent's telemetry_port. They are the counters of the client
+ * processes on this node that have registered for it.
+ */
 #ifndef SERVER_AGENT_EXPORTER_H
 #define SERVER_AGENT_EXPORTER_H
 
@@ -7,8 +10,8 @@
 #include "toolkit/web/web.h"
 
 struct exporter {
-	struct web *web; /* NULL without a telemetry_port */
-	struct prom_clients which;
+	struct web *web;           /* NULL without a telemetry_port */
+	struct prom_clients which; /* selects the clients to show */
 };
 
 int exporter_start(struct exporter *exporter, const struct agent_conf *conf,

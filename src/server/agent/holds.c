@@ -1,12 +1,13 @@
 /*
- * Which handles the processes of this node have. The kernel keeps that account.
+ * Tracks which pool and container handles the processes of this node hold. It uses file locks, so
+ * the kernel notices when a process ends.
  *
- * Each handle has a tiny file, named by its uuid. For each client the agent opens the file
- * again, takes a read lock on that open file description (F_OFD_SETLK), and passes the descriptor.
- * The client maps the file and closes the descriptor. The lock lasts until the last mapping is
- * gone, so fork() passes it on, and exec and death end it. A handle is held while its file is
- * locked. No process id is involved, and the next agent finds the same locks. Each lock covers
- * the byte at its hold's number, so the kernel also tells which holds have ended.
+ * Each handle has a tiny file, named by its uuid. For each client the agent opens the file again,
+ * takes a read lock on that open file description (F_OFD_SETLK), and passes the descriptor. The
+ * client maps the file and closes the descriptor. The lock lasts until the last mapping is gone, so
+ * fork() passes it on, and exec and death end it. A handle is held while its file is locked. No
+ * process id is involved, and the next agent finds the same locks. Each lock covers the byte at its
+ * hold's number, so the kernel also tells which holds have ended.
  *
  * On a host the files are in /dev/shm, because service managers empty the runtime directory at a
  * restart. A container loses its /dev/shm when it is replaced, and keeps the runtime directory,
@@ -51,12 +52,12 @@ enum {
 	HELD_MAX = 65536,
 	/* Agents in different mount namespaces may have the same key; each takes its own number. */
 	DIR_NR_MAX = 16,
-	FDS_SPARE = AGENT_CLIENT_MAX + 256, /* for connections */
+	FDS_SPARE = AGENT_CLIENT_MAX + 256, /* descriptors that are kept free for connections */
 };
 
 struct held {
 	uuid_t handle;
-	int fd; /* the agent's own, without a lock */
+	int fd; /* the agent's own descriptor, without a lock */
 };
 
 struct holds {
@@ -65,11 +66,11 @@ struct holds {
 	uuid_t node;
 	uint32_t held_max;
 
-	pthread_mutex_t lock; /* all below */
-	struct held *held;    /* by handle */
+	pthread_mutex_t lock; /* guards all fields below */
+	struct held *held;    /* sorted by handle */
 	uint32_t held_nr;
 	uint32_t held_cap;
-	bool changed; /* since holds_list() */
+	bool changed; /* since the last holds_list() */
 };
 
 static uint32_t
@@ -83,7 +84,7 @@ held_pos_locked(const struct holds *holds, const uuid_t handle, bool *ret_found)
 	return lo;
 }
 
-/* The agent's descriptor of the handle's file, which is made if need be; or -errno. */
+/* Return the agent's descriptor of the handle's file, which is made if need be, or -errno. */
 static int
 held_get_locked(struct holds *holds, const uuid_t handle)
 {
@@ -119,7 +120,8 @@ held_get_locked(struct holds *holds, const uuid_t handle)
 	return fd;
 }
 
-/* The count is in the file, so it outlives the agent. Returns 0 if no number is left. */
+/* Return the number for a new hold of the handle, or 0 if no number is left. The count is in the
+ * handle's file, so it outlives the agent. */
 static uint32_t
 number_next(int fd)
 {
@@ -131,7 +133,8 @@ number_next(int fd)
 	return pwrite(fd, &nr, sizeof(nr), off) == sizeof(nr) ? nr : 0;
 }
 
-/* Another open file description of the same file, with a lock of its own; or -errno. */
+/* Open the file again, as another open file description, and lock the byte at the hold's number.
+ * Returns the descriptor, or -errno. */
 static int
 reopen_and_lock(int own_fd, uint32_t number)
 {
@@ -182,7 +185,8 @@ is_held(int own_fd)
 	return is_locked(own_fd, 0, HOLD_TIMES_OFF) || is_locked(own_fd, now_byte, 1);
 }
 
-/* The count is in the file, so it outlives the agent. */
+/* Update the number of users of a shared handle, for one of the methods AGENT_SHARE_*. The count is
+ * in the handle's file, so it outlives the agent. */
 static int
 users_count(int fd, uint32_t method)
 {
@@ -270,8 +274,9 @@ holds_list(struct holds *holds, uuid_t **ret_handles, uint32_t *ret_nr)
 	return handles != NULL ? 0 : -DER_NOMEM;
 }
 
-/* Set the bits of the holds from first to last that have ended. Returns whether there are any. The
- * kernel names just any lock in a range. */
+/* Set the bits of the holds from first to last that have ended. Returns whether there are any.
+ * F_OFD_GETLK reports any one lock in a range, not the first, so the range is narrowed until that
+ * is found. */
 static bool
 ended_mark(int own_fd, uint32_t first, uint32_t last, uint8_t *bits)
 {
@@ -326,7 +331,9 @@ holds_report(struct holds *holds, uint8_t *report)
 	return len;
 }
 
-/* Counts from 1 to 255 and again, so that it never looks like a handle that was not doubted. */
+/* Raise the counter in the handle's file that tells its clients that the service may no longer know
+ * the handle. It counts from 1 to 255 and again, because 0 means that the handle was never
+ * doubted. */
 static bool
 doubts_raise(int fd)
 {
@@ -365,7 +372,8 @@ holds_node(const struct holds *holds)
 
 /* --- the directory --- */
 
-/* Everybody may write to the parent, so what is there counts only if it is this user's alone. */
+/* Create or open the directory and lock it. Returns its descriptor, or -errno. Everybody may write
+ * to the parent, so an existing directory counts only if it is this user's alone. */
 static int
 dir_claim(const char *path)
 {
@@ -405,7 +413,8 @@ was_left_in(const char *parent, const char *key)
 	return lstat(path, &st) == 0 && st.st_uid == geteuid();
 }
 
-/* It has a PID namespace of its own, or another /dev/shm than process 1. */
+/* Return whether the agent runs in a container: it has a PID namespace of its own, or another
+ * /dev/shm than process 1. */
 static bool
 is_in_container(void)
 {
@@ -425,7 +434,8 @@ is_in_container(void)
 	       (stat("/proc/self/ns/pid", &st) == 0 && st.st_ino != FIRST_PID_NAMESPACE);
 }
 
-/* On overlayfs a mapping keeps no lock, and other nodes would share a network file system. */
+/* Return whether the directory's file system is known to suit the locks of holds. On overlayfs a
+ * mapping keeps no lock, and other nodes would share a network file system. */
 static bool
 keeps_locks(const char *dir)
 {

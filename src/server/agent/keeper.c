@@ -1,6 +1,7 @@
 /*
- * The lease on a real machine. It has a thread of its own, so that the socket and the renewals do
- * not wait for each other. inotify tells when a file of the holds is made or closed. The network is
+ * Runs the node's lease (lease.c) in daos_agent, and gives it the real network and the real handles
+ * (holds.c). The lease has a thread of its own, so that the agent's socket and the renewals do not
+ * wait for each other. inotify tells when a file of the holds is made or closed. The network is
  * opened when the first handle appears.
  */
 #define LOG_FACILITY "agent"
@@ -25,9 +26,13 @@
 #include "server/agent/lease.h"
 
 enum {
-	POLL_AFTER_MS = 200,   /* from an event; the processes of a job share one poll */
-	POLL_EVERY_MS = 500,   /* without inotify */
-	STOP_MS = 1500,        /* to tell the service of processes that have just ended */
+	/* The holds are looked at this long after an event, so that the processes of a job share
+	 * one look. */
+	POLL_AFTER_MS = 200,
+	POLL_EVERY_MS = 500, /* without inotify */
+	/* At the end, the agent waits this long to tell the service of processes that have just
+	 * ended. */
+	STOP_MS = 1500,
 	STACK_BYTES = 1 << 20, /* libcurl runs in a coroutine */
 };
 
@@ -44,13 +49,14 @@ struct keeper {
 	struct rpc_ep *ep;
 	struct ms_conn *conn;
 	struct nics *nics;
-	char interface[IF_NAMESIZE]; /* of net; empty: it never changes */
+	char interface[IF_NAMESIZE]; /* the interface of net; empty: the agent never changes it */
 	char provider[RPC_URI_MAX], toward[RPC_URI_MAX], servers_key[RPC_URI_MAX];
 };
 
 /* --- for the lease --- */
 
-/* An endpoint keeps its key, and a renewed certificate brings another. */
+/* Use this key from now on. A renewed certificate brings another key. An endpoint keeps the key
+ * that it was opened with, so it is closed then. */
 static void co_fn
 key_use(struct keeper *k, const struct mac_key *key)
 {
@@ -99,7 +105,8 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info, const struct mac
 	return rc;
 }
 
-/* A failure changes nothing. */
+/* Open a network on another interface, and use it in place of the present one. A failure changes
+ * nothing. */
 static void co_fn
 network_move(struct keeper *k, const struct nic *nic)
 {
@@ -130,8 +137,9 @@ network_move(struct keeper *k, const struct nic *nic)
 	memcpy(k->interface, nic->interface, IF_NAMESIZE);
 }
 
-/* Mounts go on over the node's other interfaces, and their locks need the lease. It makes one call
- * at a time, so the endpoint is idle here. */
+/* Return the endpoint for the lease's next call. If its interface is down or gets no answers, move
+ * to the next one. Mounts go on over the node's other interfaces, and their locks need the lease.
+ * The lease makes one call at a time, so the endpoint is idle here. */
 static struct rpc_ep *co_fn
 ep_choose(void *arg, const char *uri)
 {
@@ -151,7 +159,8 @@ ep_choose(void *arg, const char *uri)
 	return k->ep;
 }
 
-/* The servers may have been formatted again. */
+/* Give the connection the system's present tag, which changes if the servers have been formatted
+ * again. */
 static void
 system_follow(struct ms_conn *conn, void *arg)
 {
@@ -160,7 +169,8 @@ system_follow(struct ms_conn *conn, void *arg)
 	ms_conn_set_system(conn, attach_system_tag(k->attach));
 }
 
-/* The replicas first; any other rank can say where they are. */
+/* Create the connection to the management service. Its list of addresses has the replicas first.
+ * Any other rank can say where they are. */
 static int
 conn_make(struct keeper *k, const Mgmt__AttachInfoRep *info)
 {
@@ -197,7 +207,7 @@ keeper_connect(void *arg, struct ms_conn **ret_conn)
 	struct mac_key key;
 	int rc;
 
-	if (k->conn != NULL) /* it has failed */
+	if (k->conn != NULL) /* a call over the last connection has failed */
 		attach_doubt(k->attach);
 	rc = attach_get(k->attach, &buf, &len, err);
 	if (rc == 0)
@@ -306,7 +316,7 @@ begin(void *arg)
 		return rc;
 	events_open(k);
 	xs_timer_init(&k->look, look, k);
-	poll_after(k, 0); /* at what the last agent left */
+	poll_after(k, 0); /* look at the holds that the last agent has left */
 	return 0;
 }
 

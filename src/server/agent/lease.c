@@ -1,7 +1,9 @@
 /*
- * One round: renew the lease and read the service's record of this node, then list what the
- * processes have, then send the differences. The order matters. A process takes its hold before it
- * opens the handle, so a handle that is in the record and not in the later list is really unused.
+ * Renews the node's lease at the management service, and keeps the service's record of the node's
+ * handles right. Each round renews the lease and reads that record, then lists the handles that the
+ * processes hold, and then sends the differences. The order matters. A process takes its hold
+ * before it opens the handle, so a handle that is in the record and not in the later list is really
+ * unused.
  *
  * No round depends on an earlier one, so restarts of the agent, changes of the leader and lost
  * messages need no handling of their own.
@@ -27,15 +29,15 @@ enum {
 	RETRY_MS = 500,
 	RENEW_MIN_MS = 100,
 	PAGE_NR_MAX = 1024,
-	/* Before it sleeps. The second round finds a handle whose process died while the service
-	 * was opening it. */
+	/* The lease sleeps after so many rounds without a handle. The second round finds a handle
+	 * whose process died while the service was opening it. */
 	EMPTY_ROUNDS = 2,
 };
 
 struct lease {
 	struct lease_conf conf;
 	struct ms_conn *conn;  /* NULL: connect first */
-	struct ms_handle call; /* the last one */
+	struct ms_handle call; /* the last call, so that it can be cancelled */
 	uint32_t renew_ms;
 	uint32_t empty_nr; /* rounds in a row with no handle in the record or in the list */
 	uint64_t kick_nr;
@@ -43,7 +45,7 @@ struct lease {
 	bool calling;
 	bool stopping;
 	bool ended;
-	struct co_waitq wq;      /* the coroutine's */
+	struct co_waitq wq;      /* lease_run() waits here */
 	struct co_waitq stop_wq; /* woken after each round, and at the end */
 };
 

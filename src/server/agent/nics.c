@@ -1,5 +1,5 @@
 /*
- * Which network interface each client gets.
+ * Chooses the network interface for each client process.
  *
  * The candidates are those of fabric_ifaces, else those of include_fabric_ifaces, else those in the
  * same subnet as the one with the route to the servers. A process that is bound to one NUMA node
@@ -25,15 +25,17 @@ enum { NODES_MAX = 64 };
 
 struct nics {
 	const struct agent_conf *conf;
-	struct topo *topo;             /* NULL until there is a choice to make */
-	uint32_t checked_nr;           /* the most candidates whose subnets were checked */
-	uint32_t turns[NODES_MAX + 1]; /* by node; the last for processes without one */
+	struct topo *topo;   /* NULL until there is a choice to make */
+	uint32_t checked_nr; /* the most candidates whose subnets were checked */
+	/* The position of the round robin for each NUMA node. The last is for processes that are
+	 * not bound to one. */
+	uint32_t turns[NODES_MAX + 1];
 };
 
 struct candidates {
 	struct {
 		struct nic nic;
-		const uint32_t *node; /* NULL: the topology knows */
+		const uint32_t *node; /* its NUMA node; NULL: ask the topology */
 	} v[NICS_MAX];
 	uint32_t nr;
 };
@@ -63,7 +65,8 @@ candidate_add(const struct agent_conf *conf, struct candidates *all, const char 
 	all->v[all->nr++].node = node;
 }
 
-/* None for a server on this machine: a client reaches it fastest from the same address. */
+/* Add the interfaces in the subnet of the route to the server. A server on this machine gives none,
+ * because a client reaches it fastest from the same address. */
 static void
 candidates_by_route(const struct agent_conf *conf, const char *server_uri, struct candidates *all)
 {
@@ -84,7 +87,8 @@ candidates_by_route(const struct agent_conf *conf, const char *server_uri, struc
 			  server_uri);
 }
 
-/* If no link is up, a client waits on one of them rather than take another network. */
+/* Keep only the candidates whose link is up. If none is, keep all, so that a client waits on one of
+ * them rather than take another network. */
 static void
 candidates_keep_plugged(struct candidates *all)
 {
@@ -133,7 +137,8 @@ candidates_check(struct nics *nics, const struct candidates *all)
 			log_warn("%s", advice);
 }
 
-/* Keeps those on the process's node, if there are any. Returns the index of their turn. */
+/* Keep only the candidates on the process's NUMA node, if there are any. Returns the index into
+ * nics->turns. */
 static uint32_t
 candidates_narrow(struct nics *nics, pid_t pid, struct candidates *all)
 {

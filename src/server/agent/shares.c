@@ -1,8 +1,10 @@
 /*
- * The connections that the processes of this node offer each other (client/cont/share.c).
+ * Lets the processes of this node share a connection to a container (client/cont/share.c). One
+ * process opens it and leaves an offer here, which the others fetch.
  *
  * A client names a connection by a key. The agent adds the caller's identity from the kernel, so
- * only processes with the same user and groups meet. What does not fit the table is not shared.
+ * only processes with the same user and groups share. A connection that does not fit into the table
+ * is not shared.
  */
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -49,7 +51,8 @@ share_of(struct share shares[SHARE_NR], const uuid_t key, uint64_t now_ms)
 	return found;
 }
 
-/* Both handles must be held, because an importer of the pool handle may outlive all users. */
+/* Call holds_use() for both handles of an offer. Both must be held, because an importer of the pool
+ * handle may outlive all users. */
 static bool
 handles_use(struct holds *holds, const ProtobufCBinaryData *offer, uint32_t method)
 {

@@ -1,4 +1,8 @@
-/* Telling the changes of users from the engine's own writes, for a recovery of the service. */
+/*
+ * Records that a user has changed a container, as opposed to the engine's own background work. A
+ * recovery of the management service needs that to choose between two histories
+ * (server/mgmt/recovery/README.md).
+ */
 #ifndef SERVER_CONT_CHANGE_H
 #define SERVER_CONT_CHANGE_H
 

@@ -4,8 +4,8 @@
 
 #include "store/vos/vos.h"
 
-/* Get the class with the largest groups, or 0. Like a rebuild, it also counts removed objects that
- * aggregation has not dropped yet. */
+/* Get the object class with the largest redundancy groups among the container's objects, or 0. Like
+ * a rebuild, this also counts removed objects that aggregation has not dropped yet. */
 int co_fn cont_widest_class(struct vos_cont *vos, daos_oclass_id_t *ret_cid);
 
 #endif

@@ -1,8 +1,9 @@
 /*
- * Estimates what only snapshots hold. VOS drops a hidden version as soon as no read needs it, so
- * every hidden version that is older than the newest snapshot counts. A change after the oldest
- * snapshot has hidden it, so the index of changes leads to all of them, and the rest of the
- * container is not visited. The result is reused until the container or its snapshots change.
+ * Estimates the space that only snapshots hold (cont_held.h). A version is hidden once a newer
+ * write or punch covers it. VOS drops a hidden version as soon as no read needs it, so every hidden
+ * version that is older than the newest snapshot counts. Each was hidden by a change after the
+ * oldest snapshot, so the walk visits only the keys that have changed since then. The result is
+ * reused until the container or its snapshots change.
  */
 #include "server/cont/cont_held.h"
 
@@ -17,7 +18,7 @@
 
 /* An object, dkey or akey that has changed. */
 struct level {
-	struct vos_anchor anchor; /* behind it */
+	struct vos_anchor anchor; /* the position after it */
 	struct vos_oid oid;
 	uint64_t punched_at; /* its newest punch, or that of a key above it */
 	bool found, single;
@@ -25,7 +26,7 @@ struct level {
 
 struct cont_held {
 	struct held_question q;
-	uint64_t written_ns; /* of the container when the count began */
+	uint64_t written_ns; /* the container's written_ns when the count began */
 	uint64_t bytes;
 	struct level obj, dkey;
 	bool counting, done;
@@ -40,7 +41,7 @@ struct count {
 	uint8_t key_bytes[2][OBJ_KEY_MAX];
 	/* The versions of the extent or single value that is being listed: */
 	uint64_t punched_at, idx, newest_epoch;
-	uint64_t visible_bytes; /* of the newest one, if they were added */
+	uint64_t visible_bytes; /* the newest version's bytes, if they were added to the sum */
 };
 
 static const struct vos_order ignore_prepared = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
@@ -64,7 +65,8 @@ key_take(const struct vos_change *change, void *arg)
 	return 0;
 }
 
-/* A punch hides keys that have not changed themselves, so none is skipped below it. */
+/* Advance to the next changed object, dkey or akey. A punch also hides keys that have not changed
+ * themselves, so no key is skipped below a punch. */
 static int co_fn
 level_next(struct count *c, enum vos_list_kind kind, uint64_t punched_above, struct level *level)
 {
@@ -187,7 +189,7 @@ cont_held_count(struct cont_shard *cont, const struct held_question *q, uint64_t
 		return -DER_NOMEM;
 	cont->held = h;
 	while (h->counting && xs_now_fresh_ns(cont->tab->xs) < q->until_ns)
-		co_sleep_ns(10 * MS_NS); /* for another question */
+		co_sleep_ns(10 * MS_NS); /* another call is counting */
 	if (!h->counting && (h->q.snaps_version != q->snaps_version ||
 			     (h->done && h->written_ns != cont->written_ns)))
 		*h = (struct cont_held){.q = *q, .written_ns = cont->written_ns};

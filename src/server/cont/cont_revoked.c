@@ -1,4 +1,4 @@
-/* Revocations: see cont_revoked.h. */
+/* A target's table of revoked capabilities and fenced sessions (cont_revoked.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,8 +11,8 @@
 
 struct scope {
 	uuid_t pool;
-	uuid_t cont;      /* zero: all */
-	uint64_t session; /* 0: all */
+	uuid_t cont;      /* zero: all containers */
+	uint64_t session; /* 0: all sessions */
 };
 
 struct entry {

@@ -1,4 +1,7 @@
-/* The network of a starting server: see listen.h. */
+/*
+ * Opens the listening sockets of daos_server's management API, and checks the engines' network
+ * settings before they start (listen.h).
+ */
 #include <net/if.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +26,9 @@ names_loopback(const char *host)
 		strcmp(name, "::1") == 0);
 }
 
-/* The server's own entry comes first, because the others call it by that name. */
+/* Choose the interface for the API, or return NULL for loopback only. Unless one is configured, it
+ * is the one that leads to a server in mgmt_svc_replicas. This server's own entry is tried first,
+ * because the other servers call it by that name. */
 static const char *
 interface_choose(struct server_conf *conf)
 {
@@ -62,7 +67,7 @@ listen_for_api(struct server_conf *conf, struct listeners *ret, char err[CONF_ER
 }
 
 struct trial {
-	struct rpc_ep_conf ep; /* its port is the one that failed */
+	struct rpc_ep_conf ep; /* after a failure, ep.port is the port that failed */
 	uint32_t nr;
 };
 

@@ -71,16 +71,17 @@ struct peers {
 	pthread_t thread;
 	const char *met_file;
 
-	pthread_mutex_t met_lock; /* is held while the file is written, and guards the next one */
+	pthread_mutex_t met_lock; /* held while met_file is written; guards `met` */
 	json_t *met;
 
-	pthread_mutex_t lock; /* all below */
+	pthread_mutex_t lock; /* guards all fields below */
 	pthread_cond_t changed;
 	json_t *servers;
 	json_t *callers; /* by address: the last question of each */
 	struct peers_view known;
-	uuid_t *votes;     /* for each of listed; null: none */
-	uint64_t check_ms; /* when they are asked next */
+	/* For each server in `listed`, the system UUID that it has stated last, or null. */
+	uuid_t *votes;
+	uint64_t check_ms; /* when the listed servers are asked for that next */
 	bool has_checked;
 	bool crowded;
 	bool ending;
@@ -104,7 +105,8 @@ uris_add(char list[][RPC_URI_MAX], uint32_t *nr, const json_t *uris, size_t max_
 	}
 }
 
-/* Two engines of each server, so that the list spans several, and all replicas. */
+/* Add a server's addresses to the view: two of its engines, so that the list spans several servers,
+ * and all its replicas. */
 static void
 engines_add(struct peers_view *view, const json_t *server)
 {
@@ -145,7 +147,8 @@ is_foreign(const json_t *server, const json_t *self)
 
 /* --- the servers that were met --- */
 
-/* Takes the reference. */
+/* Replace the list of the servers that were met, and write it to its file. This takes over the
+ * reference to addrs. */
 static void
 met_set_locked(struct peers *peers, json_t *addrs)
 {
@@ -155,7 +158,8 @@ met_set_locked(struct peers *peers, json_t *addrs)
 	peers->met = addrs;
 }
 
-/* all: there are no others. */
+/* Record these addresses as servers that were met, if this is the first server. With `all`, they
+ * replace the list. */
 static void
 met_add(struct peers *peers, const json_t *self, const json_t *addrs, bool all)
 {
@@ -186,7 +190,7 @@ peers_forget(struct peers *peers)
 
 /* --- being asked --- */
 
-/* Returns how many have called lately. */
+/* Add the engines of the members that have called lately to the view. Returns how many have. */
 static uint32_t
 callers_add_locked(const struct peers *peers, struct peers_view *view)
 {
@@ -387,7 +391,7 @@ hosts_ask(struct peers *peers, const json_t *hosts, const json_t *self)
 	return answers;
 }
 
-/* Returns the time until the next check. */
+/* Ask the listed servers for their system. Returns the time until the next check. */
 static uint32_t
 votes_check(struct peers *peers)
 {
@@ -471,7 +475,7 @@ pause_locked(struct peers *peers, uint32_t ms)
 	pthread_cond_timedwait(&peers->changed, &peers->lock, &until);
 }
 
-/* The question tells the first server that a system exists. */
+/* Call the first server of the list, only so that the question tells it that a system exists. */
 static void
 first_call(struct peers *peers)
 {
@@ -633,8 +637,9 @@ relation_to(const struct server_conf *conf, const char *host)
 	return port == *conf->port ? THIS_HOST_AND_PORT : THIS_HOST;
 }
 
-/* A server without an entry of its own may be meant by a first entry that differs only by the port.
- * It is not if another server answers there. */
+/* Find this server in mgmt_svc_replicas, and put the other entries into peers->listed. A server
+ * without an entry of its own may be meant by a first entry that differs only by the port. It is
+ * not if another server answers there. */
 static int
 list_sort(struct peers *peers)
 {

@@ -3,10 +3,11 @@
  * those that the management service named last. They tell whether a system exists, and at which
  * addresses engines of it run. Any such engine knows where the management service is.
  *
- * A server that asks also tells about itself. The listed servers thus learn of those that no list
- * names, and pass on where their replicas are. That is how replicas find each other after a move,
- * and how a first server with empty storage learns that a system exists. It also asks the servers
- * that it has met before, which a file outside its storage keeps (toolkit/control/met.h).
+ * Each question also describes the server that asks. The servers in mgmt_svc_replicas thus learn of
+ * all others, and pass on where the service's replicas are. That is how replicas find each other
+ * after a move, and how a first server with empty storage learns that a system exists. A server
+ * also asks those that it has met before, which it lists in a file outside its storage
+ * (toolkit/control/met.h).
  *
  * All functions are for any thread.
  */
@@ -24,16 +25,16 @@
 enum { PEERS_URI_MAX = 16 };
 
 struct peers;
-/* What they answered last. */
+/* A summary of the other servers' latest answers. */
 struct peers_view {
-	char uris[PEERS_URI_MAX][RPC_URI_MAX]; /* of running engines that have a rank */
+	char uris[PEERS_URI_MAX][RPC_URI_MAX]; /* running engines that have a rank */
 	uint32_t nr;
-	char replicas[PEERS_URI_MAX][RPC_URI_MAX]; /* of those with a replica, ours included */
+	char replicas[PEERS_URI_MAX][RPC_URI_MAX]; /* engines with a replica, ours included */
 	uint32_t replica_nr;
-	char member[HOST_TEXT_LEN]; /* one whose storage belongs to a system, or "" */
-	char silent[HOST_TEXT_LEN]; /* one that did not answer, or "" */
-	uint64_t features;          /* that one of them knows the system to have */
-	bool has_older;             /* one runs a release that states no features */
+	char member[HOST_TEXT_LEN]; /* a server whose storage belongs to a system, or "" */
+	char silent[HOST_TEXT_LEN]; /* a server that did not answer, or "" */
+	uint64_t features;          /* the system's features, as far as they know */
+	bool has_older;             /* some server's release is too old to state features */
 };
 
 /* Resolves the names in mgmt_svc_replicas. conf must outlive the result. */
@@ -44,22 +45,24 @@ void peers_destroy(struct peers *peers);
 bool peers_first(const struct peers *peers);
 /* Does mgmt_svc_replicas name this server? */
 bool peers_is_listed(const struct peers *peers);
-/* Ask all of them now, for a second at most. */
+/* Ask all other servers now, and wait for a second at most. */
 void peers_ask(struct peers *peers);
 void peers_view(struct peers *peers, struct peers_view *ret_view);
 
-/* How many of the other listed servers belong to a system, and how many to any other. */
+/* How many of the other servers in mgmt_svc_replicas belong to the given system (own_nr), and how
+ * many to a different one (foreign_nr). */
 struct peers_votes {
 	uint32_t own_nr, foreign_nr;
-	const char *foreign; /* one of those */
+	const char *foreign; /* one of the latter */
 };
 struct peers_votes peers_votes(struct peers *peers, const uuid_t system);
-/* Have the listed servers asked for their system soon. */
+/* Have the servers in mgmt_svc_replicas asked soon which system they belong to. */
 void peers_check(struct peers *peers);
 /* Wait until they have been asked once. */
 void peers_await_check(struct peers *peers);
 
-/* Return how much longer other servers may call before their silence means that there are none. */
+/* Return how much longer to wait for calls from other servers, before concluding that none
+ * exist. */
 uint32_t peers_listen_ms(const struct peers *peers);
 
 /* Register a function that says what this server is, for both its questions and its answers: addr,

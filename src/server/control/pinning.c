@@ -1,9 +1,10 @@
 /*
- * Which core each target runs on: see pinning.h.
+ * Plans which CPU core each target runs on (pinning.h).
  *
- * Targets take the cores of their node from the last one down, which leaves the first cores to the
- * operating system and to the engines' other threads. Engines on one node continue each other.
- * Targets beyond a node's cores take those of the same socket that no engine has asked for.
+ * Targets take the cores of their NUMA node from the last one down, which leaves the first cores to
+ * the operating system and to the engines' other threads. A second engine on a node continues where
+ * the first one stopped. If a node has too few cores, its targets also take those on the same
+ * socket that no engine has asked for.
  */
 #include <stdio.h>
 #include <string.h>
@@ -26,7 +27,8 @@ targets_on(const struct server_conf *conf, const struct conf_engine *end, uint32
 	return nr;
 }
 
-/* Lists the cores of a node that its own targets leave, the last one first. Returns how many. */
+/* List the cores of a node from the last one down, without the first `taken` of those. Returns how
+ * many are listed. */
 static uint32_t
 cores_list(const struct topo *topo, uint32_t node, uint32_t taken, int *cpus, uint32_t max)
 {
@@ -38,7 +40,8 @@ cores_list(const struct topo *topo, uint32_t node, uint32_t taken, int *cpus, ui
 	return listed;
 }
 
-/* spilled: for each engine, how many of its targets did not fit on its node. */
+/* Choose the cores for one engine's targets. `spilled` counts, for each engine, the targets that
+ * did not fit on its node. */
 static void
 plan_on_node(struct server_conf *conf, const struct topo *topo, struct conf_engine *e,
 	     const char *key, uint32_t *spilled)
@@ -86,7 +89,8 @@ pinning_plan(struct server_conf *conf)
 	uint32_t spilled[SERVER_ENGINE_MAX] = {0};
 	struct topo *topo = NULL;
 
-	/* In files of DAOS, a first core of 0 beside a NUMA node means that it is not set. */
+	/* In configuration files of the original DAOS, first_core 0 beside a NUMA node means "not
+	 * set". */
 	for (struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count; e++)
 		if (e->pinned_numa_node != NULL && e->first_core != NULL && *e->first_core == 0)
 			e->first_core = NULL;

@@ -27,7 +27,8 @@ dtx_absence_tolerance(const struct dtx_group *g)
 	return MIN(tolerated - vacant_nr, ABSENCE_TOLERATED_MAX);
 }
 
-/* The map may show the confirmation, or this target may have obtained one under the same map. */
+/* Tell whether the service has already recorded the absences for this tolerance. Either the map
+ * says so, or this target has asked under the same map. */
 static bool
 is_confirmed(const struct pool_shard *pool, uint32_t tolerated)
 {

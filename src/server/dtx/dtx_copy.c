@@ -8,7 +8,8 @@
 #include "server/dtx/dtx.h"
 #include "store/vos/vos_reserve.h"
 
-/* A lost version has no data. It is stored as zeros, and VOS flags it as corrupt. */
+/* Write a version in one VOS transaction. A lost version has no data. It is stored as zeros, and
+ * VOS flags it as corrupt. */
 static int co_fn
 write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 {
@@ -53,8 +54,9 @@ dtx_copy_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *dat
 	return dtx_copy_write(vos, &half_io, data);
 }
 
-/* A version after the shard's last stamp (server/pool/README.md) may be in the index while the data
- * file lacks its bytes. Without checksums, no read would notice that. */
+/* Tell whether a version must be copied although the index has it. If it is newer than the shard's
+ * last stamp (server/pool/README.md), the data file may lack its bytes. Without checksums, no read
+ * would notice that. */
 bool
 dtx_must_copy_again(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
 {

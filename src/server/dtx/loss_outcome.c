@@ -81,8 +81,9 @@ stand_ins_apply(const struct loss_replay *g, const struct pool_map *map,
 	}
 }
 
-/* Has the object got its id since the loss? Those that the system derives from epochs and hashes
- * are no program's. The mask is for an array's summary and mark. */
+/* Return whether the object has got its id since the loss. Ids in the programs' ranges do not tell
+ * that, except those that the system derives from epochs and hashes. The mask turns the id of an
+ * array's summary or mark into that of the array. */
 static bool
 is_newer(const struct cont_loss *loss, daos_obj_id_t oid)
 {

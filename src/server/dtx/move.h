@@ -1,7 +1,7 @@
 /*
  * What a rebuild or a recorded loss of data means for one redundancy group. Reads, updates, EC
- * aggregation and the rebuild itself all ask these questions, so they live below server/rebuild,
- * whose README has the protocol and the terms.
+ * aggregation and the rebuild itself all ask these questions, so they are in a lower layer than
+ * server/rebuild, whose README has the protocol and the terms.
  *
  * During a rebuild a group has two layouts: the present one, and the goal. A shard moves if the
  * goal has it on another target, its future owner. The functions need a container whose properties
@@ -12,7 +12,8 @@
 
 #include "server/dtx/dtx.h"
 
-/* The lacks_from of a target whose resync must cover all epochs. */
+/* lacks_from is the first epoch that a target may have missed. This value means that its resync
+ * must cover all epochs. */
 enum { LACKS_FROM_START = 1 };
 
 /* --- move_group.c: the present layout and the goal --- */
@@ -28,7 +29,8 @@ bool move_is_incoming(const struct dtx_svc *svc, const struct cont_shard *cont, 
  * elsewhere. */
 bool move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont,
 		   const struct vos_oid *oid);
-/* Return whether a purge keeps that stray, because the goal needs it on this target. */
+/* A purge deletes the strays. Return whether it keeps this one, because the goal needs it on this
+ * target. */
 bool move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid);
 /* Return whether the rebuild replaces targets that are down. It then waits for space instead of
  * failing. */
@@ -73,7 +75,7 @@ uint32_t move_encoder(const struct dtx_group *now, const struct place_shard *goa
 bool move_copies_from_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
 			      struct place_shard *ret_source);
 
-/* --- loss_outcome.c --- */
+/* --- loss_outcome.c: groups that have lost more members than they tolerate --- */
 
 /* Return whether this target has loaded the record of every loss that its pool map mentions. */
 bool loss_all_known(const struct cont_shard *cont);
@@ -91,7 +93,8 @@ bool loss_was_reset_since(const struct cont_shard *cont, daos_obj_id_t oid, uint
  * version, and still has its storage. */
 bool loss_member_kept_writes(const struct cont_shard *cont, const struct place_shard *member,
 			     uint32_t map_ver);
-/* What a target had of a shard when its group was last rolled back to older copies. */
+/* A group is rolled back if it has to go on with copies that have missed some writes. This is what
+ * a target had of a shard at its group's last rollback. */
 enum loss_copy_kind {
 	LOSS_COPY_PLAIN,      /* an ordinary copy, or the group was never rolled back */
 	LOSS_COPY_MIXED,      /* an older copy, and some later writes */
@@ -108,8 +111,8 @@ uint32_t loss_survivor(const struct cont_shard *cont, const struct vos_oid *oid)
 /* Check as loss_check_copies() does, for a client's request. Older copies also give -DER_DATA_LOSS
  * until an administrator has accepted them. */
 int loss_check_access(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
-/* Replace the group's lost members with the former owners that stand in for them. Return whether
- * there are any. */
+/* Replace the group's lost members with former owners, which are targets that still have an old
+ * copy from before a rebuild. Return whether any member was replaced. */
 bool loss_recall_owners(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *group);
 /* Return whether the group was rolled back to older copies after this epoch. Its members may then
  * disagree about what was written at that epoch. */

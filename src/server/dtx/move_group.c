@@ -161,7 +161,7 @@ move_encoder(const struct dtx_group *now, const struct place_shard *goal)
 		if (now->members[m].absent != (m >= now->shape.data_nr) ||
 		    (now->members[m].absent && !goal[m].vacant && (moving >> m & 1) == 0))
 			return PLACE_NONE;
-	return (uint32_t)__builtin_ctz(moving); /* it gets each offer before the others */
+	return (uint32_t)__builtin_ctz(moving); /* this member gets each offer before the others */
 }
 
 bool

@@ -9,8 +9,9 @@
 #include "cluster/map/ec_layout.h"
 #include "store/vos/vos.h"
 
-/* A parity member stores each extent as a pinned tombstone of the parity's epoch, at this record
- * plus the extent's own. Parity ends below it. */
+/* The list is stored on the parity members, as one pinned tombstone for each extent, at the
+ * parity's epoch. A tombstone's record index is the extent's plus this offset. All parity lies
+ * below it. */
 #define EC_EXTENTS_IDX (7ull << 61)
 /* Stripes from this record on have no room for a list. */
 #define EC_EXTENTS_REC_MAX (1ull << 60)
@@ -24,7 +25,7 @@ enum {
 struct ec_extents {
 	daos_recx_t *v; /* ascending and not adjacent, all in one stripe */
 	uint32_t nr, cap;
-	uint64_t rec_nr;    /* of all extents */
+	uint64_t rec_nr;    /* the number of records in all extents */
 	daos_recx_t parity; /* the range of the parity cell that is stored */
 };
 

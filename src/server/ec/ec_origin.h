@@ -1,9 +1,10 @@
 /*
- * The origin of parity: how it came about, which tells a resync what the data members must have.
+ * The origin of parity says who computed it, which tells a resync what the data members must have.
  *
- * It is stored in the version's operation number, and so is a cell that a member has computed from
- * that parity. Each origin has a range of numbers, because a repair adds one to the number of what
- * it replaces. These ranges are a stored format, and no other file knows them.
+ * Each stored version has an operation number, which encodes the origin. A cell that a member has
+ * computed from parity carries the same origin. Each origin has a range of numbers, because a
+ * repair stores the old number plus one. These ranges are a stored format, and no other file knows
+ * them.
  */
 #ifndef SERVER_EC_ORIGIN_H
 #define SERVER_EC_ORIGIN_H
@@ -14,11 +15,12 @@ enum ec_origin {
 	/* A client has written the full stripe. The data members store their cells at that epoch.
 	 */
 	EC_ORIGIN_CLIENT,
-	/* A delta was added. Some records are older, and an absent data member may lack them. */
+	/* A client's partial write was added to the parity as a delta. Some records are older, and
+	 * an absent data member may lack them. */
 	EC_ORIGIN_STREAM,
 	/* EC aggregation has computed it, after each data member had confirmed its durable cell. */
 	EC_ORIGIN_AGGREGATION,
-	/* The same, but one parity member has computed it alone, during a copy. */
+	/* One parity member has computed it alone, during a resync or rebuild. */
 	EC_ORIGIN_LOCAL,
 	/* It was computed from invalidated parity, or is about to be stored as such. */
 	EC_ORIGIN_INVALID,
@@ -28,9 +30,11 @@ enum ec_origin {
 
 enum {
 	EC_OP_STREAM = 1 << 12,
-	/* The two stripes of an update differ by this, or VOS would merge their parity. */
+	/* If an update has deltas for two stripes, their numbers differ by this. Otherwise VOS
+	 * would merge their parity. */
 	EC_OP_STREAM_STEP = 1 << 11,
-	/* Of a hole that removes parity of a client or a stream, with all its repairs. */
+	/* The number of a hole that removes parity of the first two origins. It is above those of
+	 * all their repairs. */
 	EC_OP_REMOVAL = (1 << 13) - 1,
 	EC_OP_AGGREGATED_MIN = 1 << 13, /* older releases wrote this one */
 	EC_OP_INVALID = (1 << 14) - 2,

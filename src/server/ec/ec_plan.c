@@ -1,11 +1,11 @@
 /*
- * The plan of a stripe: which records exist, which of them the parity encodes, and what the stripe
- * needs. It comes from a parity member's index alone. Streams, EC aggregation and rebuilds all
- * begin with it.
+ * Makes the plan of an erasure-coded stripe: which records exist, which of them the parity encodes,
+ * and what the stripe needs. It comes from a parity member's index alone. Streams, EC aggregation
+ * and rebuilds all begin with it.
  *
- * A stripe with replicas or holes newer than its parity gets new parity. An incomplete stripe gets
- * it only if that saves space. Otherwise it stays replicated, or is unfolded: what only the parity
- * had is written back as replicas, and the parity is punched.
+ * A stripe with replicas or holes newer than its parity is folded, which means that it gets new
+ * parity. An incomplete stripe gets it only if that saves space. Otherwise it stays replicated, or
+ * is unfolded: what only the parity had is written back as replicas, and the parity is punched.
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
@@ -17,14 +17,17 @@
 
 enum {
 	NEXT_PARTS = 64,
-	/* A fold of an incomplete stripe must save more than this part of its parity's length. */
+	/* A fold of an incomplete stripe must save more than 1/GAIN_PARTS of its parity's
+	 * length. */
 	GAIN_PARTS = 8,
-	/* While a snapshot keeps the replicas, it runs only if this part of the tier is free. */
+	/* While a snapshot keeps the replicas, such a fold runs only if 1/FREE_PARTS of the tier is
+	 * free. */
 	FREE_PARTS = 4,
-	/* Overwrites wait for more while their copies take at most this part of a stripe's space.
-	 */
+	/* Overwrites wait for more of them while their copies take at most 1/WAITING_PARTS of a
+	 * stripe's space. */
 	WAITING_PARTS = 16,
-	COPIED_PARTS = 16, /* copied replicas on top of parity may take this part of its length */
+	/* Copied replicas on top of parity may take 1/COPIED_PARTS of its length. */
+	COPIED_PARTS = 16,
 	SHORT_PARITY_BYTES_MAX = 16 << 20, /* a fold needs k + p times as much memory */
 };
 
@@ -61,7 +64,7 @@ plan_add(const struct ec_group *g, struct ec_plan *p, const struct vos_part *par
 	return ec_extents_add(&p->now, &g->l, part->recx);
 }
 
-/* Each parity member gets new parity, and loses the old one and the replicas, but for what
+/* A fold gives each parity member new parity. It frees the old parity and the replicas, except what
  * snapshots need. */
 bool
 ec_plan_gives_back(const struct ec_group *g, const struct ec_plan *p)
@@ -83,14 +86,15 @@ ec_short_has_room(struct vos_pool *pool, bool frees_more)
 {
 	struct vos_space space;
 
-	if (frees_more) /* of data; the index may still grow */
+	if (frees_more) /* the fold frees data, but the index may still grow */
 		return !vos_pool_reserve_is_scarce(pool);
 	vos_pool_space(pool, &space);
 	return space.nvme_free >= space.nvme_total / FREE_PARTS &&
 	       space.scm_free >= space.scm_total / FREE_PARTS;
 }
 
-/* Is the new parity enough of a gain over so many records on each parity member? */
+/* Return whether the new parity is enough smaller than the rec_nr records that each parity member
+ * stores now. */
 static bool
 gains_over(const struct ec_plan *p, uint64_t rec_nr)
 {
@@ -122,8 +126,8 @@ is_overwritten(const struct ec_group *g, const struct ec_plan *p)
 	       p->now.rec_nr == ec_extents_count(&p->st.extents, ec_stripe_recx(&g->l, p->stripe));
 }
 
-/* Each fold writes p whole cells, so a few small overwrites share one. An overwrite leaves p
- * replicas and a pinned version. */
+/* Return whether the fold should wait for more overwrites. Each fold writes p whole cells, so a few
+ * small overwrites share one. An overwrite leaves p replicas and a pinned version. */
 static bool
 waits_for_more(const struct ec_group *g, const struct ec_plan *p)
 {
@@ -132,8 +136,9 @@ waits_for_more(const struct ec_group *g, const struct ec_plan *p)
 	       ec_short_has_room(g->pool, false);
 }
 
-/* After a rollback to older copies, the data members may have released this parity's cells for a
- * later fold, which this member has lost. */
+/* Return whether the data members may no longer have the cells that this parity encodes. After a
+ * rollback to older copies, they may have released them for a later fold, which this member has
+ * lost. */
 static bool
 may_lack_cells(const struct ec_group *g, const struct ec_plan *p)
 {
@@ -147,7 +152,7 @@ ec_plan_step(const struct ec_group *g, const struct ec_plan *p)
 
 	if (p->st.nr == 0 && !p->st.is_lost)
 		return EC_STEP_NONE;
-	if (p->mixed) /* until one size is written over the other */
+	if (p->mixed) /* records of two sizes, until one is written over the other */
 		return has_parity ? EC_STEP_NONE : EC_STEP_WAIT;
 	if (p->now.rec_nr == ec_stripe_rec(&g->l))
 		return waits_for_more(g, p) ? EC_STEP_BUSY : EC_STEP_FOLD;
@@ -253,7 +258,8 @@ ec_fold_peek(const struct ec_group *g, const struct ec_key *key, uint64_t stripe
 
 /* --- what there is to do --- */
 
-/* A hole over [a, b), written at epoch: the first stripe in it with older parity. */
+/* Find the first stripe under a hole whose parity is older than that hole. -DER_NONEXIST: there is
+ * none. */
 static int co_fn
 next_beneath(const struct ec_group *g, const struct ec_key *key, const struct vos_part *hole,
 	     uint64_t *ret_stripe)

@@ -2,9 +2,10 @@
  * Lets writers wait for the space that EC aggregation frees, instead of refusing them.
  *
  * A full target stores the replicas of many leaders, and only those know what still waits. So it
- * asks them (OPC_EC_HURRY), which also ends their patience. If enough waits, it answers any update
- * with -DER_UPDATE_AGAIN, and the client repeats that. Overwritten data that the store's
- * aggregation will free counts too. README.md, "When a target is full".
+ * asks them (OPC_EC_HURRY), which also makes them aggregate without further delay. If enough data
+ * waits for aggregation, the target answers any update with -DER_UPDATE_AGAIN, and the client
+ * repeats that. Overwritten data that the store's aggregation will free counts too. See README.md,
+ * "When a target is full".
  *
  * A target that has room keeps nothing for this.
  */
@@ -25,9 +26,13 @@ enum {
 	ANSWER_MS = 100,      /* the leaders' answers hold this long */
 	ASK_MS = 2000,
 	ASKERS_NR = 16,
-	WRITER_BACK_MS = 3000,   /* a client that was put off has come again by then */
-	NOTED_BY_S = 2,          /* a leader has noted an update that was prepared here */
-	HEAP_MARGIN = 128 << 10, /* with less in the heap, that is what an update lacks */
+	WRITER_BACK_MS = 3000, /* a client that was put off has come again by then */
+	/* So many seconds after an update was prepared here, its leader has noted it for
+	 * aggregation. */
+	NOTED_BY_S = 2,
+	/* With less free space than this in the heap, a refused update is taken to lack heap, and
+	 * not bulk space. */
+	HEAP_MARGIN = 128 << 10,
 };
 
 /* What a shard has learnt since its first refusal under one map. Times are monotonic. */
@@ -35,7 +40,8 @@ struct ec_shortage {
 	uint32_t map_ver;
 	bool asking;
 	uint64_t answered_ns;
-	struct ec_waiting waiting, before; /* the sums of the last answers, and of the previous */
+	/* The sums of the leaders' last answers, and of the answers before those. */
+	struct ec_waiting waiting, before;
 	/* The largest update that is put off. It is forgotten when such an update finds room. */
 	uint64_t need_bytes;
 	bool needs_bulk;
@@ -58,7 +64,8 @@ is_within(const struct ec_svc *svc, uint64_t then_ns, uint64_t ms)
 	return then_ns != 0 && xs_now_ns(svc->xs) - then_ns < ms * MS_NS;
 }
 
-/* Under a new map, any target may lead what is stored here. */
+/* Return the shard's struct ec_shortage, or NULL without memory. Under a new map it begins anew,
+ * because any target may then lead what is stored here. */
 static struct ec_shortage *
 shortage_get(struct pool_shard *pool)
 {
@@ -200,7 +207,8 @@ space_of(const struct pool_shard *pool)
 	return space;
 }
 
-/* The previous answers count too, because the last commit of a leader may still be on its way. */
+/* Return whether aggregation will free at least lack_bytes. The previous answers count too, because
+ * the last commit of a leader may still be on its way. */
 static bool
 enough_waits(const struct ec_shortage *s, bool bulk, uint64_t lack_bytes)
 {
@@ -244,7 +252,8 @@ refusal_is_put_off(struct ec_svc *svc, const struct cont_shard *cont, const stru
 			 ROOM_WAIT_MS + (dead_bytes != 0 ? claim->dead_wait_ms : 0));
 }
 
-/* Further replicas must not take the space that is being freed for a larger update. */
+/* Return whether to put off an erasure-coded update that would fit. Further replicas must not take
+ * the space that is being freed for a larger update. */
 static bool
 must_yield(const struct ec_svc *svc, const struct pool_shard *pool, const struct ec_claim *claim)
 {

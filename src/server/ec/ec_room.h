@@ -1,15 +1,19 @@
-/* Putting off the updates that find no room only until replicas or overwritten data are freed. */
+/*
+ * Decides when a client must retry an update because space is about to be freed. EC aggregation
+ * frees the replicas of partial writes, and VOS aggregation frees overwritten data.
+ */
 #ifndef SERVER_EC_ROOM_H
 #define SERVER_EC_ROOM_H
 
 #include "server/ec/ec_svc.h"
 
-/* A client's update on this target, which has its space or has been refused for want of it. */
+/* A client's update on this target, after it has tried to reserve its space. */
 struct ec_claim {
-	const struct vos_io *io;
-	uint64_t heap_bytes, bulk_bytes; /* that it takes */
+	const struct vos_io *io;         /* the space that it needs in each tier */
+	uint64_t heap_bytes, bulk_bytes; /* the reservation has failed for lack of space */
 	bool refused;
-	/* If refused: what the store's aggregation will free in the bulk tier, and by when. */
+	/* If refused: how many bytes of the bulk tier VOS aggregation will free, and how long that
+	 * may take. */
 	uint64_t dead_bytes, dead_wait_ms;
 };
 

@@ -25,7 +25,7 @@
 
 enum {
 	LEADERS_KNOW_MS = 2000, /* by then the leaders know of the destruction too */
-	SLICE_MS = 5000,        /* of searching, before other containers get their turn */
+	SLICE_MS = 5000,        /* how long a search runs before other containers get their turn */
 	REQUEST_MS = 10000,
 };
 

@@ -1,4 +1,7 @@
-/* The background search for cells that were pinned for a destroyed snapshot (ec_unpin.c). */
+/*
+ * Releases the old cells of erasure-coded objects that were pinned for a snapshot, after that
+ * snapshot has been destroyed. A background search finds them (ec_unpin.c).
+ */
 #ifndef SERVER_EC_UNPIN_H
 #define SERVER_EC_UNPIN_H
 
@@ -8,7 +11,8 @@
  * must be up to date, and no write may arrive at or below `settled`. Return whether work is
  * left. */
 bool co_fn ec_unpin_step(struct ec_svc *svc, struct cont_shard *cont, uint64_t settled);
-/* Have the container searched if an erasure-coded object has changed after this epoch. */
+/* Schedule a search of the container if an erasure-coded object has changed after the epoch
+ * `folded`. */
 int co_fn ec_unpin_request(struct ec_svc *svc, struct cont_shard *cont, uint64_t folded);
 
 #endif

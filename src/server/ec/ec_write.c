@@ -1,5 +1,6 @@
 /*
- * The one writer of parity that members compute: for streams, EC aggregation and rebuilds.
+ * Stores all parity that members compute themselves, whether for streams of deltas, for EC
+ * aggregation or for rebuilds.
  *
  * New parity is one update on each parity member. It has the parity, a hole over the stripe's
  * replicas, a hole over the rest of the parity cell, and the extent list of an incomplete stripe.
@@ -93,8 +94,8 @@ ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_
 	return rc == 0 || rc == -DER_NOMEM ? rc : -DER_NONEXIST;
 }
 
-/* Invariants 1 and 3 of README.md: the parity is as long as the longest cell of its list, or whole
- * without one, and comes with the hole over its stripe. */
+/* Returns true if the write meets invariants 1 and 3 of README.md: the parity is as long as the
+ * longest cell of its list, or whole without one, and comes with the hole over its stripe. */
 static bool
 is_whole_parity(const struct ec_layout *l, const struct ec_fold *f)
 {

@@ -1,17 +1,20 @@
 /*
- * When a target aggregates.
+ * Runs aggregation on a target. Aggregation is the removal of old versions that no reader needs any
+ * more. VOS does that work, and this file decides when, and up to which epoch.
  *
- * Aggregation is asleep unless something was written. Some seconds after a write it walks the
- * containers that were written and lets VOS trim what no reader needs any more, a millisecond at a
- * time. A container is looked at again until it was left alone for longer than AGG_SETTLED_MS,
- * because younger history is not touched. After a start it asks once which containers have
- * something left to do. It works beside writers, within the share of its class. The pool's property
- * `reclaim` says how often: time, in every round; lazy, likewise, but in a busy container once a
- * minute; disabled, never. Up to an epoch that a client has asked for (daos_cont_aggregate) it
- * works whatever the property says.
+ * The coroutine sleeps unless something was written. Some seconds after a write it walks the
+ * containers that were written, and lets VOS work a millisecond at a time. A container is looked at
+ * again until it was left alone for longer than AGG_SETTLED_MS, because younger history is not
+ * touched. After a start it asks once which containers have something left to do. It works beside
+ * writers, within the share of its class.
  *
- * When space is scarce, what snapshots and transactions have kept goes as soon as they do, however
- * young it is and whoever is absent: it would never have been kept without them.
+ * The pool's property `reclaim` says how often. With "time" it works in every round. With "lazy" it
+ * does too, but in a busy container only once a minute. With "disabled" it never does. Up to an
+ * epoch that a client has asked for (daos_cont_aggregate) it works whatever the property says.
+ *
+ * When space is scarce, the versions that snapshots and transactions have kept are removed as soon
+ * as those end. That is so however young they are and whoever is absent, because they would never
+ * have been kept otherwise.
  *
  * After each round, pools whose metadata tier has many holes are compacted.
  */
@@ -42,7 +45,8 @@ agg_sleep(struct target *t, uint64_t ms)
 	t->agg_urgent = false;
 }
 
-/* After a slice of work. */
+/* Let other work run after a slice of aggregation. Aggregation gets the share of reclaiming while
+ * its backlog is urgent. */
 static void co_fn
 agg_step(struct target *t, const struct pool_shard *pool)
 {
@@ -50,8 +54,8 @@ agg_step(struct target *t, const struct pool_shard *pool)
 	share_step(&t->steps);
 }
 
-/* Is somebody silent who may turn out to lack changes since then, or away, and only he knows since
- * when? */
+/* Return whether a target may lack changes from a time that the map does not show. That is so if a
+ * rank is silent, or if an absent target alone knows from when it lacks them. */
 static bool
 somebody_may_lack(const struct target *t, const struct pool_shard *pool)
 {
@@ -67,18 +71,19 @@ somebody_may_lack(const struct target *t, const struct pool_shard *pool)
 	return false;
 }
 
-/* Without a lease it is not known for certain what must be kept. */
+/* Return whether it is known which history must be kept. Without a lease that is not certain. */
 static bool
 agg_safe(const struct target *t, const struct pool_shard *pool)
 {
 	return target_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool);
 }
 
-/* May it work now? *ret_later: if not, it has to come back by itself. */
+/* Return whether the pool may be aggregated now. If not, *ret_later says whether aggregation has to
+ * try again by itself. */
 static bool
 agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
 {
-	*ret_later = !agg_safe(t, pool); /* a change of the property wakes it */
+	*ret_later = !agg_safe(t, pool); /* a change of the property wakes it anyway */
 	return !*ret_later && pool->settings.reclaim != DAOS_RECLAIM_DISABLED;
 }
 
@@ -88,9 +93,10 @@ is_rebuilt(const struct pool_shard *pool)
 	return pool->map != NULL && pool_map_goal(pool->map) != NULL;
 }
 
-/* History that somebody may still ask for stays: what is young, what a rebuild has not copied yet,
- * and what a target lacks that is absent or resyncing. If that is this one, its own history stays
- * open to what it gets. */
+/* Return the epoch below which history may be removed. History that somebody may still ask for
+ * stays: what is young, what a rebuild has not copied yet, and what an absent or resyncing target
+ * lacks. If that target is this one, its own history stays too, so that what it gets can still be
+ * inserted. */
 static uint64_t
 agg_below(const struct target *t, const struct pool_shard *pool)
 {
@@ -117,16 +123,18 @@ somebody_lacks(const struct pool_shard *pool)
 	return is_rebuilt(pool);
 }
 
-/* A corrupt value that was deleted holds up a rebuild for as long as its version is kept. */
+/* Return whether versions that nobody needs any more must go at once. That is so when space is
+ * short, and when a rebuild has skipped a value. A corrupt value that was deleted holds up a
+ * rebuild for as long as its version is kept. */
 static bool
 needs_sweep(const struct pool_shard *pool)
 {
 	return backlog_presses(pool) || (pool->map != NULL && pool_map_has_skipped(pool->map));
 }
 
-/* If that is needed, drop what is kept for nobody any more; the container is entered. Returns
- * whether to come back for that: with every new snapshot it begins again, and others need their
- * turn. */
+/* If needs_sweep() says so, drop the versions that were kept for ended snapshots. The caller has
+ * entered the container. Returns whether to come back for more. The time is limited, because the
+ * sweep begins again with every new snapshot, and other containers need their turn. */
 static bool co_fn
 agg_sweep(struct target *t, struct cont_shard *cont)
 {
@@ -145,11 +153,11 @@ agg_sweep(struct target *t, struct cont_shard *cont)
 		if (rc == 0 && more)
 			agg_step(t, cont->pool);
 	}
-	return rc == -DER_NOMEM; /* aggregation meets what else is wrong, and tells of it */
+	return rc == -DER_NOMEM; /* aggregation meets any other error too, and logs it */
 }
 
-/* Trim one container; it is entered. Returns whether it was looked at as a whole; if not,
- * *ret_later says whether to come back by itself. */
+/* Aggregate one container, which the caller has entered. Returns whether it was looked at as a
+ * whole. If not, *ret_later says whether aggregation has to try again by itself. */
 static bool co_fn
 agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 {
@@ -165,11 +173,12 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	rc = cont_vos(cont, false, &vos);
 	if (rc != -DER_NOMEM && (rc != 0 || vos == NULL))
 		return true;
-	/* A long pass that began again after every interruption would never end. */
+	/* Resume an unfinished pass at its own epoch. A long pass that began again after every
+	 * interruption would never end. */
 	resumed = rc == 0 && vos_aggregate_unfinished(vos) - 1 < below;
 	if (resumed)
 		below = vos_aggregate_unfinished(vos);
-	more = below > 0; /* else somebody lacks everything */
+	more = below > 0; /* 0 means that some target lacks everything */
 	while (rc == 0 && more && !t->stopping && !cont_closing(cont)) {
 		if (on_request ? !agg_safe(t, cont->pool) : !agg_allowed(t, cont->pool, ret_later))
 			return false;
@@ -189,14 +198,15 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	return !*ret_later;
 }
 
-/* Pools that were opened since: what was left to do in them. Returns whether some are not open yet,
- * or there was no memory to look. */
+/* The state of agg_survey(), which finds out what is left to do in the pools that were opened since
+ * its last call. It returns whether some are not open yet, or there was no memory to look. */
 struct survey {
 	struct pool_shard *next;
 	bool opening;
 };
 
-/* An earlier release may have left a shard in an old format. It gets no map before a conversion. */
+/* Return whether the shard's format is yet to be raised. An earlier release may have left a shard
+ * in an old format. Such a shard gets no map before a conversion. */
 static bool
 wants_index(const struct pool_shard *shard)
 {
@@ -277,7 +287,8 @@ agg_visit(struct target *t, struct cont_shard *cont)
 	if (viewed || pinned || cont->written_ns != written_ns ||
 	    begin_ns - written_ns <= AGG_SETTLED_MS * MS_NS)
 		return true;
-	cont_work_set(cont, CONT_DIRTY, lacked); /* then the next map wakes this */
+	/* If it stays dirty, the next map wakes aggregation. */
+	cont_work_set(cont, CONT_DIRTY, lacked);
 	return again;
 }
 
@@ -303,7 +314,7 @@ agg_round(struct target *t, uint32_t round)
 /* The pools take turns in the order of their UUIDs. */
 struct compacting {
 	uuid_t last;
-	struct pool_shard *next; /* entered */
+	struct pool_shard *next; /* the pool to compact next; it is entered */
 	bool again;
 };
 
@@ -324,7 +335,8 @@ compact_pick(struct pool_shard *shard, void *arg)
 	c->next = shard;
 }
 
-/* Compaction drops no history, so it need not wait for other ranks. */
+/* Compact one pool for a limited time. Compaction drops no history, so it need not wait for other
+ * ranks. */
 static void co_fn
 compact_pool(struct target *t, struct pool_shard *pool)
 {
@@ -335,7 +347,7 @@ compact_pool(struct target *t, struct pool_shard *pool)
 	while (rc == 0 && more && !t->stopping && pool->state == POOL_SHARD_OPEN &&
 	       pool->settings.reclaim != DAOS_RECLAIM_DISABLED) {
 		if (xs_now_ns(t->xs) >= until_ns) {
-			t->agg_urgent = true; /* after the others' turn */
+			t->agg_urgent = true; /* go on right after the others' turn */
 			break;
 		}
 		rc = vos_compact(pool->vos, AGG_BUDGET_US * US_NS, false, &more);
@@ -346,7 +358,7 @@ compact_pool(struct target *t, struct pool_shard *pool)
 		log_every(60000, LOG_LVL_WARN, "compaction: " ERR_F, ERR_P(rc));
 }
 
-/* Returns whether another look will be needed. */
+/* Compact each pool that needs it. Returns whether another look will be needed. */
 static bool co_fn
 agg_compact(struct target *t)
 {
@@ -365,8 +377,8 @@ agg_compact(struct target *t)
 	return c.again;
 }
 
-/* How free space is cut up, for the operator: when a pool was opened, and each hour while it is
- * written. */
+/* The state of agg_tell(), which logs for the operator how fragmented a pool's free space is. It
+ * does that when a pool was opened, and each hour while it is written. */
 struct tell {
 	uint64_t now_ns;
 	struct pool_shard *next;

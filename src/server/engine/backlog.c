@@ -1,7 +1,11 @@
 /*
- * Each backlog has a bound. Beyond half of it the target spaces out the changes that could add to
- * it, and the gap grows with the backlog until the background work keeps pace. No writer waits for
- * that work itself, so work that is stuck cannot stop a pool.
+ * Slows writers down when a target's background work lags behind (backlog.h). There are three
+ * backlogs: punched data that has yet to be freed, changes that wait for aggregation, and replicas
+ * that wait for parity.
+ *
+ * Each has a bound. Beyond half of it, the target keeps a pause (gap) between the writes that could
+ * add to that backlog. The pause grows with the backlog until the background work keeps pace. No
+ * writer waits for that work itself, so work that is stuck cannot stop a pool.
  */
 #include "server/engine/backlog.h"
 
@@ -15,9 +19,11 @@
 
 enum {
 	GAP_MIN_NS = 16000,
-	GAP_DOUBLINGS = 8,      /* at the bound, 250 changes pass in a second */
-	CHANGE_BYTES = 512,     /* of free metadata, for each change that waits for a late round */
-	LATE_BOUND_MIN = 65536, /* changes */
+	GAP_DOUBLINGS = 8, /* at the bound, 250 changes pass in a second */
+	/* While aggregation is late, one change may wait for each CHANGE_BYTES of free metadata
+	 * space. */
+	CHANGE_BYTES = 512,
+	LATE_BOUND_MIN = 65536, /* but at least this many changes may wait */
 };
 
 bool
@@ -73,8 +79,8 @@ backlog_note(const struct target *t, struct cont_shard *cont)
 	b->late_nr += backlog_is_late(t);
 }
 
-/* A pass also visits the changes that are too young to be aggregated. With a pass in each round, it
- * would visit every change seven times. */
+/* A pass of aggregation also visits the changes that are too young to be aggregated. If a busy
+ * container got a pass in each round, every change would be visited seven times. */
 bool
 backlog_gathers(const struct target *t, struct cont_shard *cont)
 {
@@ -108,9 +114,9 @@ aggregation_gap(const struct cont_shard *cont)
 	return gap_for(cont->backlog.late_nr, MAX(space.scm_free / CHANGE_BYTES, LATE_BOUND_MIN));
 }
 
-/* Replicas that wait for their parity cost only space, so a burst may use what is plentiful. The
- * notes miss the replicas of other leaders and those beyond their bound, so their age counts too.
- */
+/* Return the pause for writers of erasure-coded objects. Replicas that wait for their parity cost
+ * only space, so there is no pause while space is plentiful. noted_bytes lacks the replicas of
+ * other leaders and those that did not fit into the notes, so the age of the notes counts too. */
 static uint32_t
 parity_gap(const struct target *t, const struct pool_shard *pool, daos_obj_id_t oid)
 {

@@ -1,6 +1,7 @@
 /*
- * Would this engine do its part after the next fault? It must be able to start again, and its
- * devices and links must work although nobody has used them lately.
+ * Checks in the background whether this engine would still do its part after the next fault. It
+ * must be able to start again, and its devices and links must work although nobody has used them
+ * lately.
  *
  * Each check is a coroutine of its own, because any of them may hang. Heartbeats and metrics only
  * read the last results. A check changes nothing about the engine's service: deleted files still
@@ -33,12 +34,16 @@ enum {
 	AWAIT_MS = 400,
 	OVERDUE_MS = 2000,
 	UNASKED_MS = 10000,
-	REST_FACTOR = 10, /* a check rests for so many times its duration, */
+	/* After a run, a check rests for REST_FACTOR times its duration, but at most for
+	 * REST_MAX_MS. */
+	REST_FACTOR = 10,
 	REST_MAX_MS = 1000,
 	WROTE_MS = 1, /* a device that has taken a write within this needs no probe */
 	PROBE_NR = 5,
 	PROBE_PAUSE_MS = 200,
-	ROOM_BYTES = 8 << 20, /* for a segment of the replica's log, and a copy of the state */
+	/* The free space that the engine's directory needs, for a segment of the replica's log and
+	 * a copy of the state. */
+	ROOM_BYTES = 8 << 20,
 	LOST_NAME_LEN = 256,
 };
 
@@ -51,7 +56,7 @@ struct check {
 	bool running;
 	uint64_t begin_ns, rest_until_ns;
 	uint64_t work_ns;     /* drive_work_ns() at its beginning */
-	Met__Trouble trouble; /* of a probe */
+	Met__Trouble trouble; /* the result of its last probe of a device */
 };
 
 struct tier_space {
@@ -98,7 +103,8 @@ dir_of(const struct engine *e, enum dev_tier tier)
 
 /* --- space --- */
 
-/* Otherwise its size is configured, or it does not exist. */
+/* Return whether the tier is as large as its device. Otherwise its size is configured, or it does
+ * not exist. */
 static bool
 has_size_of_device(const struct engine *e, enum dev_tier tier)
 {
@@ -165,10 +171,11 @@ meta_is_full(const struct engine_checks *c)
 
 struct losses {
 	bool copy, replica, mirror;
-	char name[LOST_NAME_LEN]; /* the first of the others */
+	char name[LOST_NAME_LEN]; /* the first name of the other lost files */
 };
 
-/* The engine writes its copy and its mirrors again, and the service replaces a replica. */
+/* Note a file that was deleted or changed. Returns true if that loss is made good: the engine
+ * writes its copy and its mirrors again, and the service replaces a replica. */
 static bool
 note_lost(const char *name, void *arg)
 {
@@ -235,14 +242,14 @@ check_key(struct engine *e)
 	struct key_ask ask = {.conf = &e->conf};
 	int rc = e->conf.check_keys != NULL ? io_thread_call(key_ask_run, &ask) : 0;
 
-	if (rc != -DER_ALREADY && rc != -DER_NOMEM) /* a shortage leaves the last answer */
+	if (rc != -DER_ALREADY && rc != -DER_NOMEM) /* a lack of memory keeps the last answer */
 		strcpy(e->checks->key_error, rc != 0 ? ask.error : "");
 }
 
 /* --- devices --- */
 
-/* The watch sees these requests too, so a device that hangs or keeps failing goes out of service.
- */
+/* Probe a device with a few writes. The watch sees these requests too, so a device that hangs or
+ * keeps failing goes out of service. */
 static Met__Trouble co_fn
 probe(struct dev_watch *watch, enum dev_tier tier, int co_fn (*write)(void *arg), void *arg)
 {
@@ -370,7 +377,8 @@ check_start(struct check *check)
 	check->running = engine_helper(check->engine, check_run, check) == 0;
 }
 
-/* Until the engine has joined, its storage may be another system's, or outdated. */
+/* No check runs until the engine has joined, because its storage may be another system's, or
+ * outdated. */
 void
 engine_checks_start(struct engine *e)
 {

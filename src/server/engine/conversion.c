@@ -1,6 +1,7 @@
 /*
- * An engine joins only a system that has level 10 in all pools (server/mgmt/conversion/README.md).
- * It asks before it joins, because a leader of an earlier release would accept it in any case.
+ * Keeps an engine from joining a system that has yet to be converted to level 10, or has such a
+ * pool (server/mgmt/conversion/README.md). The engine checks that itself, because a leader of an
+ * earlier release would accept it in any case.
  */
 #define LOG_FACILITY "engine"
 

@@ -1,6 +1,7 @@
 /*
- * An engine that runs only now and then, for example on a machine that swaps, keeps its lease and
- * holds up every write. It notices that by how late the timer of its heartbeats fires.
+ * Detects that an engine "crawls": it runs only now and then, for example on a machine that swaps.
+ * Such an engine keeps its lease, but holds up every write. It measures how late the timer of its
+ * heartbeats fires, and adds those delays up in windows of fixed length.
  */
 #ifndef SERVER_ENGINE_CRAWL_H
 #define SERVER_ENGINE_CRAWL_H
@@ -13,20 +14,23 @@
 enum {
 	CRAWL_LATE_MS = 100,     /* a shorter delay is normal on a busy machine */
 	CRAWL_WINDOW_MS = 10000, /* a window is bad if the delays add up to a tenth of it */
-	CRAWL_WINDOW_NR = 3,     /* so many in a row change the verdict */
-	CRAWL_DOUBT_MS = 5, /* this delay of CRAWL_DOUBT_NR timers in a row may hide longer ones */
+	CRAWL_WINDOW_NR = 3,     /* this many windows in a row change the verdict */
+	/* If CRAWL_DOUBT_NR timers in a row are this late, longer delays may lie between the
+	 * timers. */
+	CRAWL_DOUBT_MS = 5,
 	CRAWL_DOUBT_NR = 4,
 };
 
 struct crawl {
-	uint64_t since_ns, late_ns; /* of this window */
+	uint64_t since_ns, late_ns; /* when this window began, and its sum of delays */
 	uint32_t contrary_nr;       /* windows in a row that contradict the verdict */
-	uint32_t delayed_nr;        /* timers in a row */
-	uint64_t doubted_until_ns;
-	uint8_t phase;
-	bool crawls;
+	uint32_t delayed_nr;        /* timers in a row that were CRAWL_DOUBT_MS late */
+	uint64_t doubted_until_ns;  /* until then, extra timers fire between the heartbeats */
+	uint8_t phase;              /* where the next extra timer falls, in 256ths */
+	bool crawls;                /* the verdict */
 };
 
+/* Record that a timer that was due at due_ns has fired now, and update the verdict. */
 static inline void
 crawl_note(struct crawl *c, uint64_t due_ns, uint64_t now_ns)
 {
@@ -48,8 +52,9 @@ crawl_note(struct crawl *c, uint64_t due_ns, uint64_t now_ns)
 	c->late_ns = 0;
 }
 
-/* Return when the next timer should fire. An engine may run in step with its heartbeats, so one in
- * doubt checks at other moments. A healthy one does not wake for that. */
+/* Return when the next timer should fire. That is normally the next heartbeat, at beat_ns. But an
+ * engine might happen to run just at its heartbeats, so while that is suspected, the timer also
+ * fires at varying times between them. */
 static inline uint64_t
 crawl_next_ns(struct crawl *c, uint64_t now_ns, uint64_t beat_ns)
 {

@@ -46,8 +46,9 @@ life_hand_over(struct engine *e)
 		   engine_each_target(e, delegs_recall_there, NULL) == 0;
 	pass_leadership(e);
 	e->left = true;
-	/* Without a lease, it is down already or the service does not answer. The word also says
-	 * that it has no delegations. */
+	/* Tell the service only if the engine still had its lease. Otherwise the rank is down
+	 * already, or the service does not answer. The message also promises that the engine has no
+	 * delegations. */
 	if (atomic_exchange(&e->lease_until_ns, 0) > xs_now_fresh_ns(e->sys) && in_order) {
 		req.rank = atomic_load(&e->rank);
 		req.incarnation = e->incarnation;
@@ -61,7 +62,8 @@ life_hand_over(struct engine *e)
 	engine_helper_end(e);
 }
 
-/* If the service ends with this server, nobody takes over, and all ranks start again as equals. */
+/* Hand over, unless the management service ends with this server. In that case nobody takes over,
+ * and all ranks later start again as equals. */
 static int co_fn
 hand_over_there(void *arg)
 {

@@ -1,11 +1,11 @@
 /*
- * Looking for devices that hang, are too slow, or keep failing.
+ * Polls the engine's devices, to find those that hang, are too slow, or keep failing.
  *
  * The targets of such a device take their shards out of service, as they do by themselves when a
  * write stops the store (server/pool).
  *
- * A slow device still has its data. It leaves only with the consent of the management service,
- * which knows whether every container can do without it.
+ * A slow device still has its data. It is taken out only with the consent of the management
+ * service, which knows whether every container can do without it.
  */
 #define LOG_FACILITY "engine"
 
@@ -16,15 +16,17 @@
 
 enum {
 	POLL_MS = 2000,
-	/* Counted in looks, so that a process that was suspended blames no device. It must stay
-	 * well below MS_LACKS_MS (server/mgmt): the others cannot decide an update without this
-	 * rank if it is older than that when the heartbeats end. */
+	/* After this many polls, a request counts as hung. It is counted in polls and not in time,
+	 * so that a process that was suspended blames no device. It must stay well below
+	 * MS_LACKS_MS (proto/leases.h): the other ranks cannot decide an update without this one if
+	 * it is older than that when the heartbeats end. */
 	HANG_POLL_NR = 12000 / POLL_MS,
 };
 
 static const char too_slow[] = "is too slow";
 
-/* Has the drive completed requests that stood in its queue before the tier's oldest one? */
+/* Tell whether the drive is only working off a queue: since the last poll, it has completed
+ * requests that came before the tier's oldest one. */
 static bool
 works_off_backlog(struct dev_watch_tier *tier, const struct tier_seen *before,
 		  const struct tier_seen *now)
@@ -33,7 +35,7 @@ works_off_backlog(struct dev_watch_tier *tier, const struct tier_seen *before,
 	       now->backlog_ns <= atomic_load(&tier->oldest_ns);
 }
 
-/* What is wrong with the tier's device, or NULL. */
+/* Return what is wrong with the tier's device, or NULL. */
 static const char *
 tier_poll(struct dev_watch_tier *tier, struct tier_seen *seen)
 {
@@ -48,7 +50,8 @@ tier_poll(struct dev_watch_tier *tier, struct tier_seen *seen)
 
 	if (now.oldest != 0 && now.oldest == seen->oldest && !works_off_backlog(tier, seen, &now))
 		now.same_nr = seen->same_nr + 1;
-	/* One quick request clears it: a device that is merely busy serves some at once. */
+	/* One quick request resets the count, because a device that is merely busy serves some at
+	 * once. */
 	if (now.quick_nr == seen->quick_nr && (now.same_nr > 0 || now.slow_nr != seen->slow_nr))
 		now.sluggish_nr = seen->sluggish_nr + 1;
 	else if (now.quick_nr == seen->quick_nr && seen->sluggish_nr > 0)
@@ -69,7 +72,7 @@ worse_of(const char *a, const char *b)
 	return a == NULL || (a == too_slow && b != NULL) ? b : a;
 }
 
-/* The service is asked at most once in a look. */
+/* The service's consent to take out a slow device. It is asked at most once in each poll. */
 enum consent { UNASKED, GIVEN, REFUSED };
 
 static bool co_fn
@@ -88,7 +91,8 @@ has_to_go(struct engine *e, const char *trouble, enum consent *consent)
 	return *consent == GIVEN;
 }
 
-/* No target can issue epochs while the superblock cannot be written. */
+/* Return what is wrong with the superblock's device, or NULL. It concerns all targets, because none
+ * can issue epochs while the superblock cannot be written. */
 static const char *
 superblock_poll(struct engine *e)
 {
@@ -122,7 +126,7 @@ take_out_there(void *arg)
 static void co_fn
 take_out_troubled(struct target *t, const char *of_superblock, enum consent *consent)
 {
-	bool out = false; /* the metadata tier comes first, and keeps the blame */
+	bool out = false; /* if both tiers have trouble, blame the metadata tier */
 
 	for (enum dev_tier tier = 0; tier < DEV_TIER_NR; tier++) {
 		const char *trouble = tier_poll(&t->watch.tiers[tier], &t->seen[tier]);
@@ -134,7 +138,8 @@ take_out_troubled(struct target *t, const char *of_superblock, enum consent *con
 		out = true;
 		log_every(60000, LOG_LVL_ERR, "the %s device of target %u %s",
 			  tier == DEV_TIER_BULK ? "bulk" : "metadata", t->idx, trouble);
-		/* An older kernel can hold the target's thread in io_uring, and this call too. */
+		/* An older kernel can block the target's thread in io_uring, and then this call
+		 * blocks too. */
 		t->engine->withdrawn = true;
 		(void)xs_call_remote(t->xs, take_out_there, &(struct take_out){t, tier});
 		t->engine->withdrawn = false;

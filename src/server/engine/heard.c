@@ -1,4 +1,4 @@
-/* Silent ranks, for each pool: see heard.h. */
+/* Records when the management service last heard from all ranks of each pool (heard.h). */
 #include "base/time_units.h"
 #include "server/engine/heard.h"
 

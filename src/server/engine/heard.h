@@ -1,6 +1,7 @@
 /*
- * When the management service last heard from all ranks that a pool's map counts on. The system
- * xstream writes this, and the targets read it without a lock.
+ * Records when the management service last heard from all ranks that a pool's map shows as running.
+ * Aggregation pauses if that is too long ago, because a silent rank may need the old versions for
+ * its resync. The system xstream writes this, and the targets read it without a lock.
  */
 #ifndef SERVER_ENGINE_HEARD_H
 #define SERVER_ENGINE_HEARD_H
@@ -11,10 +12,10 @@
 #include "proto/silence.h"
 
 struct heard {
-	_Atomic uint64_t all_ns;    /* holds for every pool; 0: never */
-	_Atomic uint32_t seq;       /* odd while the rest changes */
-	_Atomic uint64_t others_ns; /* holds for the pools that are not listed */
-	_Atomic uint64_t pools[SILENT_POOLS_MAX];
+	_Atomic uint64_t all_ns;    /* a time that is valid for every pool; 0: never */
+	_Atomic uint32_t seq;       /* a sequence lock: odd while the fields below change */
+	_Atomic uint64_t others_ns; /* the time for the pools that are not in `pools` */
+	_Atomic uint64_t pools[SILENT_POOLS_MAX]; /* pool_tag() of those with a silent rank */
 	_Atomic uint32_t pool_nr;
 };
 

@@ -1,4 +1,4 @@
-/* Limits of the machine: see machine.h. */
+/* Computes what the machine's memory and the process's limits allow an engine (machine.h). */
 #include "server/engine/machine.h"
 
 #include <limits.h>
@@ -13,9 +13,11 @@
 #include "proto/memory_defs.h"
 
 enum {
-	MEMORY_SHARE = 4, /* the engines divide one part in so many; tmpfs and programs need more */
-	DEFAULT_CACHES_LEAST = 32 << 20, /* of a target */
-	SHARD_FILES = 3,                 /* of a pool on one target */
+	/* By default the engines together get 1/MEMORY_SHARE of the memory. tmpfs and other
+	 * programs need the rest. */
+	MEMORY_SHARE = 4,
+	DEFAULT_CACHES_LEAST = 32 << 20, /* for each target */
+	SHARD_FILES = 3,                 /* the open files of a pool on one target */
 	SHARD_MAPPINGS = 8,
 	ENGINE_FILES = 24, /* the log, the superblock, a replica of the service, mirrors */
 	TARGET_FILES = 8,  /* its event loop, its listening sockets and a drive */
@@ -68,7 +70,8 @@ machine_pool_max(uint32_t target_nr, uint64_t budget)
 	return (uint32_t)MAX(1, MIN(shard_nr, UINT32_MAX));
 }
 
-/* The first column of the statistics is the number of entries, in hexadecimal. */
+/* Returns true if the kernel's neighbour table for this protocol is at least half full. The first
+ * column of the statistics is the number of entries, in hexadecimal. */
 static bool
 table_is_crowded(const char *root, const char *statistics, const char *protocol)
 {

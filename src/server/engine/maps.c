@@ -1,6 +1,6 @@
 /*
- * The newest map of each pool, on the system xstream. The management service sends the maps of
- * large pools as differences, and these are what the engine applies them to.
+ * Keeps the newest map of each pool, on the system xstream. The management service sends the maps
+ * of large pools as differences, which the engine applies to these.
  */
 #include <stdlib.h>
 
@@ -70,7 +70,8 @@ engine_map_forget(struct engine *e, const uuid_t pool)
 
 	if (slot == NULL)
 		return;
-	e->ended_nr += pool_map_version(*slot) + 1ull; /* the sum of both must still grow */
+	/* ended_nr plus all map versions must still grow. */
+	e->ended_nr += pool_map_version(*slot) + 1ull;
 	pool_map_put(*slot);
 	*slot = e->maps[--e->map_nr];
 }

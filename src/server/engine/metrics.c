@@ -1,5 +1,6 @@
 /*
- * What daos_server asks for monitoring: the counters of all targets, and a new log mask.
+ * Serves two requests of daos_server for monitoring. One returns the counters of all targets, and
+ * the other sets a new log mask.
  *
  * Each target copies its own counters on its own xstream, so counting needs no atomic operations.
  */
@@ -151,7 +152,8 @@ kind_of(const struct sender_row *row)
 	return row->sender == SENDER_MEMBER || row->sender == SENDER_ANYONE ? "engine" : "client";
 }
 
-/* all and rep->received have room for every opcode. Those that never came are left out. */
+/* Add up the received requests of each opcode, and list them in the reply. `all` and rep->received
+ * have room for every opcode. Opcodes that never came are left out. */
 static void
 received_describe(const struct engine *e, const struct target_copy *targets, struct received *all,
 		  Met__Reply *rep)

@@ -1,7 +1,7 @@
 /*
- * Answers the management service's questions about stored objects. It asks for the widest ones
- * before a drain, and for the space of old versions and of replicas when a user queries a
- * container.
+ * Answers the management service's questions about stored objects. Before a drain, the service asks
+ * for the object classes with the largest groups. When a user queries a container, it asks for the
+ * space that snapshots hold, and for that of replicas which wait for EC aggregation.
  */
 #include "server/engine/objects.h"
 

@@ -1,4 +1,4 @@
-/* What an engine and the management service tell each other about stored objects. */
+/* The messages about stored objects between an engine and the management service. */
 #ifndef SERVER_ENGINE_OBJECTS_H
 #define SERVER_ENGINE_OBJECTS_H
 
@@ -6,7 +6,7 @@
 
 /* Register the handlers of OPC_ENG_WIDEST and OPC_ENG_OVERHEAD. */
 int engine_objects_register(struct engine *e);
-/* obj_svc_ops.admit, on a target's xstream. It is in ask.c. */
+/* Implements obj_svc_ops.admit, and runs on a target's xstream. It is in ask.c. */
 int co_fn target_ask_admit(void *target, const struct cont_shard *cont, uint32_t tolerance);
 
 #endif

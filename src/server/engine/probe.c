@@ -11,7 +11,8 @@
 #include "proto/transfer.pb-c.h"
 #include "server/engine/engine_internal.h"
 
-/* A caller without rights has a short queue. One that does not read is not waited for long. */
+/* A caller without rights has only a short queue for replies. These bound the wait for room in it,
+ * in case the caller does not read. */
 enum { ROOM_WAIT_NS = 100000, ROOM_WAIT_NR = 2000 };
 
 static void co_fn
@@ -30,8 +31,8 @@ echo(struct rpc_in *in, void *arg)
 	reply_when_room(in, in->body, in->body_len);
 }
 
-/* All transfers share these, so that no number of them takes more memory. Nothing reads the sink,
- * and nothing writes the zeros. */
+/* All transfers share these two buffers, so their number does not affect the memory. Nothing reads
+ * the sink, and nothing writes the zeros. */
 enum { PIECE_BYTES = 4 << 20 };
 static uint8_t sink[PIECE_BYTES], zeros[PIECE_BYTES];
 

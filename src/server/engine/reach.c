@@ -32,10 +32,12 @@ enum {
 	/* Longer than the RPC layer waits for a silent peer, so that it breaks the connection. */
 	PROBE_MS = 4000,
 	ROUTINE_MS = 2000,
-	RING_NR = 4, /* the routine visits only so many ranks, to keep the connections few */
+	RING_NR = 4, /* the probes in turn visit only so many ranks, to keep connections few */
 	CHECKED_NR = UNREACHED_MAX / 2,
-	WANTED_MS = 5000,  /* after the service has named it, also a rank that is down is probed */
-	IN_USE_MS = 15000, /* after a request has waited for it */
+	/* For this long after the service has named a rank, it is probed even if it is down. */
+	WANTED_MS = 5000,
+	/* A target counts as in use for this long after a request has waited for it. */
+	IN_USE_MS = 15000,
 };
 
 struct probe {
@@ -46,7 +48,7 @@ struct probe {
 	uint32_t tick_nr;
 	bool running, failed, only_large;
 	bool checked;          /* a judgement of the health has asked for it */
-	struct rpc_call *call; /* under way */
+	struct rpc_call *call; /* the call that is under way, or NULL */
 	uint64_t wanted_ns, used_ns;
 };
 
@@ -128,7 +130,7 @@ is_counted_on(const struct engine *e, uint32_t rank, uint32_t target)
 	return false;
 }
 
-/* The rank may have another address than at the last probe. */
+/* Start a probe. The rank's address is looked up each time, because it may have changed. */
 static void
 probe_start(struct probe *p)
 {
@@ -147,7 +149,8 @@ probe_start(struct probe *p)
 	p->reach->running_nr++;
 }
 
-/* One target of a rank at a time. NULL: no slot is free. */
+/* Return the rank's probe, and start one of that target if it has none. Only one target of a rank
+ * is probed at a time. NULL: no slot is free. */
 static struct probe *
 probe_of(struct reach *r, uint32_t rank, uint32_t target)
 {
@@ -177,7 +180,8 @@ own_place(const struct engine *e, const struct pool_map *map)
 	return own;
 }
 
-/* All engines take the turn from the wall clock, so that each is visited in each turn. */
+/* Start the routine probe. All engines take the turn from the wall clock, so that each engine is
+ * visited in each turn. */
 static void
 probe_in_turn(struct reach *r)
 {
@@ -209,7 +213,8 @@ address_key(const char *uri)
 	       (uint16_t)strtoul(port + 1, NULL, 10);
 }
 
-/* On a target's xstream. A doubt that another one overwrites comes again. */
+/* Note an address for which a request has waited long. This runs on a target's xstream. An address
+ * that another one overwrites is reported again. */
 static void
 on_doubt(const char *uri, void *arg)
 {
@@ -246,7 +251,9 @@ is_recent(const struct engine *e, uint64_t at_ns, uint32_t ms)
 	return at_ns != 0 && xs_now_ns(e->sys) - at_ns < ms * MS_NS;
 }
 
-/* An engine that is merely cut off from the service has nothing to say about the others. */
+/* Repeat, start and end probes, once in each heartbeat period. An engine without a lease that is
+ * not barred probes nobody. It is merely cut off from the service, and has nothing to say about the
+ * others. */
 static void
 tick(struct reach *r)
 {
@@ -325,7 +332,8 @@ target_reach_open(struct target *t)
 
 /* --- with the service --- */
 
-/* The ranks that follow this engine's in a pool's ring. Returns how many it has added. */
+/* Probe up to `most` of the ranks that follow this engine's in a pool's map, for a judgement of the
+ * health. Returns how many it has added. */
 static uint32_t
 check_ring(struct reach *r, const struct pool_map *map, uint32_t most)
 {

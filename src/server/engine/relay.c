@@ -1,12 +1,12 @@
 /*
- * Questions to the management service that many ask at once: the processes that share a handle
- * (client/pool/relay.c), and this engine's targets. The engine asks once and shares the answer
- * (runtime/answers.h).
+ * Passes on questions to the management service that many ask at once. They come from the processes
+ * that share a handle (client/pool/relay.c), and from this engine's targets. The engine asks once
+ * and shares the answer (runtime/answers.h).
  *
- * Only equal requests share an answer. A client's request names its handle, which is its proof of
- * a right, and the service checks that for each answer. No answer is used after the engine has
- * heard of a change of the system, such as an eviction or a destroyed container, or of a new map of
- * the pool.
+ * Only equal requests share an answer. A client's request names its handle, which is its proof of a
+ * right, and the service checks that for each answer. No answer is used after the engine has heard
+ * of a change of the system, such as an eviction or a destroyed container, or of a new map of the
+ * pool.
  *
  * For object ids the answer is a range, of which each caller takes a part.
  */
@@ -30,7 +30,8 @@ enum {
 	CALL_MS = LEASE_MS,
 	AGE_MAX_MS = 600000,
 	BODY_MAX = 512,
-	OIDS_NR = 128, /* of a range; a caller that wants more asks the service itself */
+	/* The object ids in one range. A caller that wants more asks the service itself. */
+	OIDS_NR = 128,
 };
 
 /* One request to the service. */
@@ -130,10 +131,11 @@ reply_send(struct rpc_in *in, void *body, size_t len, uint64_t age_ns)
 	return 0;
 }
 
-/* A caller that finds the range used up asks again, and one of those fetches the next. */
+/* The ids that are left of a range. A caller that finds the range used up asks again, and one of
+ * those callers fetches the next. */
 struct oid_range {
 	uint64_t first, nr;
-	uint8_t rep[]; /* the service's, packed */
+	uint8_t rep[]; /* the service's reply, packed */
 };
 
 static int co_fn
@@ -156,7 +158,8 @@ fetch_oids(void *arg, struct answer *answer)
 	return answer->data != NULL ? 0 : -DER_NOMEM;
 }
 
-/* The service's reply with another first id: of a field that comes twice, the last one counts. */
+/* Send the service's reply with another first id. The id is appended, because in protobuf the last
+ * value of a field that comes twice counts. */
 static int
 oids_reply(struct rpc_in *in, const struct answer *answer, uint64_t first)
 {
@@ -217,7 +220,8 @@ oids_widen(struct key *key, size_t *len)
 	return nr;
 }
 
-/* NULL: requests of this kind are not passed on. */
+/* Return the type of the reply to this opcode, or NULL if requests of this kind are not passed
+ * on. */
 static const ProtobufCMessageDescriptor *
 reply_desc_of(uint32_t opc)
 {
@@ -241,7 +245,7 @@ reply_desc_of(uint32_t opc)
 	}
 }
 
-/* Replies unless it fails. */
+/* Serve a client's relayed request. This sends the reply unless it returns an error. */
 static int co_fn
 relay_run(struct engine *e, struct rpc_in *in, Relay__Req req)
 {

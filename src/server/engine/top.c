@@ -1,4 +1,7 @@
-/* OPC_ENG_TOP: the load of all targets in the last 2 to 4 s. */
+/*
+ * Handles OPC_ENG_TOP, for `dmg system top`. It adds up the requests that all targets have got in
+ * the last 2 to 4 s, by job, user, container or node.
+ */
 #include <daos_errno.h>
 
 #include "base/time_units.h"
@@ -19,7 +22,7 @@ struct survey {
 	struct part *parts; /* of each target */
 };
 
-/* A source can be gone before the reply is sent. */
+/* A row with copies of its names, because its source can be freed before the reply is sent. */
 struct row {
 	Share__Load msg;
 	uuid_t pool, cont;

@@ -1,8 +1,11 @@
 /*
- * The engine's accounts (server/quota/README.md). One coroutine collects the changes of the
- * targets, reports them to the management service, and gets allowances in return, which it lends to
- * the targets. It sleeps until a heartbeat finds a change or a round, or until an allowance runs
- * low.
+ * Keeps the engine's accounts for quotas (server/quota/README.md). An account has the usage of one
+ * container or project on this engine.
+ *
+ * One coroutine collects the changes of the targets, and reports them to the management service. In
+ * return it gets allowances, which are amounts that the engine may use without asking, and lends
+ * them to the targets. It sleeps until a heartbeat finds a change or a new round of measuring, or
+ * until an allowance runs low.
  */
 #define LOG_FACILITY "quota"
 
@@ -21,8 +24,10 @@
 #include "server/pool/fill.h"
 
 enum {
-	PAGE_ACCOUNTS = 192, /* the largest fit one request */
-	PAGE_POOLS = 32, /* with the fills of their targets, in a page that is at most half full */
+	PAGE_ACCOUNTS = 192, /* so many fit into one request, even the largest */
+	/* The most pools for which a report says how full their targets are. Only a page with at
+	 * most half of PAGE_ACCOUNTS carries that. */
+	PAGE_POOLS = 32,
 	CALL_MS = 1000,
 	IDLE_MS = 15000,  /* an allowance that nobody has drawn on for this long is given up */
 	REFUSAL_MS = 100, /* for this long the engine refuses without asking again */
@@ -33,15 +38,15 @@ enum {
 struct account {
 	struct quota_node node;
 	int64_t scm_bytes, nvme_bytes, entries, uncounted; /* sums over the targets */
-	struct list due;                                   /* it is to be reported */
-	struct list active;                                /* it holds an allowance, or wants one */
+	struct list due;    /* in the list of the accounts that are to be reported */
+	struct list active; /* in the list of those that hold or want an allowance */
 	uint64_t drawn_ns;
 	uint64_t version; /* of the limits under which the allowance was granted; 0: it has none */
 	bool unlimited[QUOTA_UNIT_NR], blocked;
 	uint64_t unspent[QUOTA_UNIT_NR], lent[QUOTA_UNIT_NR], spent[QUOTA_UNIT_NR];
-	uint64_t low[QUOTA_UNIT_NR];  /* with less unspent it asks for more */
-	uint64_t most[QUOTA_UNIT_NR]; /* as in Quota.Grant, */
-	uint64_t most_until_ns;       /* until then */
+	uint64_t low[QUOTA_UNIT_NR];  /* with less unspent than this, the engine asks for more */
+	uint64_t most[QUOTA_UNIT_NR]; /* as in Quota.Grant; a greater need is refused */
+	uint64_t most_until_ns;       /* until when `most` is valid */
 	struct list waiters;          /* oldest first */
 	struct co_waitq granted;
 };
@@ -59,7 +64,7 @@ struct page {
 	uint32_t pool_nr;
 	uuid_t uuids[PAGE_POOLS];
 	Quota__RankFills pools[PAGE_POOLS], *pool_list[PAGE_POOLS];
-	uint8_t fills[]; /* of each pool and target */
+	uint8_t fills[]; /* how full each target of each pool is */
 };
 
 struct engine_usage {
@@ -67,8 +72,8 @@ struct engine_usage {
 	struct list due, active;
 	uint64_t round; /* the newest that the service has named */
 	uint64_t seq;
-	bool wanted;   /* a report is */
-	bool whole;    /* the next one begins a list of all accounts */
+	bool wanted;   /* a report is wanted */
+	bool whole;    /* the next report begins a list of all accounts */
 	bool has_maps; /* a target leaves out a pool until it has its map */
 	uint32_t waiter_nr;
 	struct co_waitq wake;
@@ -129,7 +134,8 @@ unspent_lend(struct engine *e, struct account *a, int unit, uint64_t amount)
 	}
 }
 
-/* A grant for delayed changes leaves half for updates, and so ends before the limit is reached. */
+/* Lend what can be spared, for a grant for delayed changes. That leaves half for updates, so grants
+ * end before the limit is reached. */
 static int
 lend_spare(struct engine *e, struct account *a, struct quota_draw *d)
 {
@@ -151,7 +157,8 @@ lend_spare(struct engine *e, struct account *a, struct quota_draw *d)
 	return 0;
 }
 
-/* -DER_AGAIN: the service has to be asked. */
+/* Lend a target what it needs from the account's allowance. -DER_AGAIN: the service has to be
+ * asked. */
 static int
 lend(struct engine *e, struct account *a, struct quota_draw *d)
 {
@@ -174,7 +181,7 @@ lend(struct engine *e, struct account *a, struct quota_draw *d)
 			d->got[i] = QUOTA_UNLIMITED;
 			continue;
 		}
-		/* Those who wait behind it get theirs first. */
+		/* A target gets more than it needs only if no others are waiting. */
 		d->got[i] = d->need[i];
 		if (d->need[i] > 0 && a->waiters.next == a->waiters.prev)
 			d->got[i] += (a->unspent[i] - d->need[i]) / (4 * e->target_nr);
@@ -361,7 +368,8 @@ is_idle(const struct engine *e, const struct account *a)
 	       (!has_limit(a) || xs_now_ns(e->sys) - a->drawn_ns > IDLE_MS * MS_NS);
 }
 
-/* Every report names all allowances, so that the service can cut them as room gets scarce. */
+/* Mark all accounts with an allowance for the report, and give up the idle allowances. Every report
+ * names all allowances, so that the service can cut them as room gets scarce. */
 static void
 active_due(struct engine *e)
 {
@@ -414,7 +422,8 @@ grant_take(struct engine *e, struct account *a, const Quota__Account *sent, cons
 {
 	for (int i = 0; i < QUOTA_UNIT_NR; i++) {
 		uint64_t allowance = quota_amount_get(g->allowance, i);
-		uint64_t drawn = quota_amount_get(sent->unspent, i) - a->unspent[i]; /* meanwhile */
+		/* What targets have drawn since the report. */
+		uint64_t drawn = quota_amount_get(sent->unspent, i) - a->unspent[i];
 
 		a->unlimited[i] = allowance == QUOTA_UNLIMITED;
 		a->unspent[i] = !a->unlimited[i] && allowance > drawn ? allowance - drawn : 0;
@@ -463,7 +472,7 @@ fills_there(struct target *t, void *arg)
 	return 0;
 }
 
-/* For the pools whose usage has changed. */
+/* Find out how full the targets are, in the pools whose usage has changed. */
 static void co_fn
 fills_collect(struct engine *e, struct page *p)
 {
@@ -579,7 +588,8 @@ report_run(void *arg)
 	engine_helper_end(e);
 }
 
-/* A recovered service may have a lower term. */
+/* Note the round that the service has named. A round of another term always counts, because a
+ * recovered service may have a lower term. */
 static void
 round_heard(struct engine_usage *u, uint64_t round)
 {

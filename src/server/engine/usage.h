@@ -1,4 +1,7 @@
-/* The engine's accounts: what its targets use, and the allowances that it holds (usage.c). */
+/*
+ * Reports the space and files that the engine's targets use to the management service, and receives
+ * the allowances that they may spend under quotas (usage.c, server/quota/README.md).
+ */
 #ifndef SERVER_ENGINE_USAGE_H
 #define SERVER_ENGINE_USAGE_H
 

@@ -1,7 +1,9 @@
 /*
- * The one update that needs no right to write: saying that files were read just now. A reader can
- * neither erase a time nor store an old one, which would make a purge remove the file. No target
- * knows which files exist, so the number of blocks bounds the space that a reader can take.
+ * Checks the only update that needs no right to write: storing that files were read just now. A
+ * reader can neither erase a time nor store an old one, which would make a purge remove the file.
+ *
+ * The times are stored in blocks, one under each dkey. No target knows which files exist, so it
+ * limits the number of blocks to bound the space that a reader can take.
  */
 #include "server/object/obj_atime.h"
 
@@ -11,8 +13,11 @@
 #include "proto/opcodes.h"
 
 enum {
-	TIER_BYTES_PER_BLOCK = 32 << 10, /* a full block takes 2 KiB */
-	COUNTS_PER_LIMIT = 4,            /* so an update pays for counting 4 blocks at most */
+	/* One block is allowed for this much of the metadata tier. A full block takes 2 KiB. */
+	TIER_BYTES_PER_BLOCK = 32 << 10,
+	/* The blocks are counted again after limit / COUNTS_PER_LIMIT updates, so each update pays
+	 * for counting at most 4. */
+	COUNTS_PER_LIMIT = 4,
 	FULL_MS = 30000,
 };
 
@@ -131,7 +136,7 @@ obj_atime_admit(struct cont_shard *cont)
 	if (cont->atimes_full_ns == 0 && ++cont->atime_update_nr < limit / COUNTS_PER_LIMIT)
 		return 0;
 	cont->atime_update_nr = 0;
-	if (cont->atimes_full_ns != 0) /* the others do not count too */
+	if (cont->atimes_full_ns != 0) /* keep other updates from counting meanwhile */
 		cont->atimes_full_ns = now_ns + FULL_MS * MS_NS;
 	rc = cont_vos(cont, false, &vos);
 	if (rc == 0 && vos != NULL)

@@ -1,6 +1,6 @@
 /*
- * Refuses the updates of objects that tolerate fewer failures than their container's rd_fac. Every
- * target that would store a part of such an update does that by itself.
+ * Refuses the updates of objects that tolerate fewer failures than their container demands with its
+ * property rd_fac. Every target that would store a part of such an update does that by itself.
  *
  * A capability that release 10 has signed just before it raised the pool to level 10 may state more
  * than the container's rd_fac, so the management service has the last word.

@@ -1,7 +1,8 @@
 /*
- * Requests are counted for the shard of the pool that they reach. Their latency runs from the turn
- * of the event loop that received them until the reply, so it includes waiting for other requests
- * of that turn. The clock is read once for each request.
+ * Wraps the handlers of object requests, and counts the requests for the metrics. Each is counted
+ * for the shard of the pool that it reaches. A request's latency runs from the turn of the event
+ * loop that received it until the reply, so it includes waiting for other requests of that turn.
+ * The clock is read once for each request.
  */
 #include "server/object/obj_internal.h"
 

@@ -3,8 +3,8 @@
  *
  * A member that is up to date reads correctly at both, so it reports every difference in what it
  * stores. A parity member also reports what EC aggregation has rewritten. While all data members
- * answer, its report is therefore marked or left out. Otherwise it stands in for them, with whole
- * dkeys.
+ * answer, its report is therefore flagged as only_parity, or left out. Otherwise it replaces
+ * theirs, and names whole dkeys.
  */
 #define LOG_FACILITY "object"
 
@@ -122,7 +122,8 @@ tail_encode(struct codec_wr *w, const struct vos_diff_pos *pos)
 	codec_wr_bool(w, pos->obj.state == VOS_ANCHOR_END);
 }
 
-/* The reports of all targets add up only under one map, and a lost group reports nothing. */
+/* Check that this target can give a complete report. The reports of all targets add up only if they
+ * have the same map, and a lost group reports nothing. */
 static int
 may_report(const struct differ *d, const struct rpc_in *in)
 {

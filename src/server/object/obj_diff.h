@@ -1,4 +1,4 @@
-/* The handler of OPC_OBJ_DIFF. */
+/* The handler of OPC_OBJ_DIFF, which lists what differs on a target between two snapshots. */
 #ifndef SERVER_OBJ_DIFF_H
 #define SERVER_OBJ_DIFF_H
 

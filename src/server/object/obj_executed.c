@@ -1,4 +1,8 @@
-/* Whether a request was executed here, and the record that it was elsewhere: executed.h. */
+/*
+ * Keeps a request from executing twice when a rebuild has moved its object. The client asks the
+ * former members whether they have committed the request, and has the new ones record that
+ * (proto/object/executed.h).
+ */
 #include "server/object/obj_executed.h"
 
 #include <daos_errno.h>

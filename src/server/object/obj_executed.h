@@ -1,4 +1,7 @@
-/* The handler of OPC_OBJ_EXECUTED. */
+/*
+ * The handler of OPC_OBJ_EXECUTED, by which a client finds out after a rebuild whether a former
+ * member has executed its request (proto/object/executed.h).
+ */
 #ifndef SERVER_OBJ_EXECUTED_H
 #define SERVER_OBJ_EXECUTED_H
 

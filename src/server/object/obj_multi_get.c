@@ -23,7 +23,7 @@ struct multi_read {
 	struct rpc_in *in;
 	struct cont_shard *cont;
 	struct multi_get m;
-	uint32_t next;  /* object */
+	uint32_t next;  /* the index of the next object to read */
 	uint64_t spare; /* bytes of the bulk that are left for second arrays */
 	struct codec_wr results;
 };

@@ -1,4 +1,4 @@
-/* The handler of OPC_OBJ_MULTI_GET. */
+/* The handler of OPC_OBJ_MULTI_GET, which reads the same dkey of many objects on a target. */
 #ifndef SERVER_OBJ_MULTI_GET_H
 #define SERVER_OBJ_MULTI_GET_H
 

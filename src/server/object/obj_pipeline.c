@@ -1,5 +1,6 @@
 /*
- * OPC_OBJ_PIPELINE: list dkeys, fetch their values, and return those that meet the filters.
+ * Serves OPC_OBJ_PIPELINE. It lists dkeys, fetches their values, and returns those that meet the
+ * filters.
  *
  * The handler takes the dkeys in batches from the ordinary listing. A batch is so small that the
  * reply has room even if all of it matches, because an anchor cannot step back. Other requests run
@@ -21,11 +22,12 @@
 #include "store/vos/io/vos_peek.h"
 
 enum {
-	BATCH_MAX = 64,           /* dkeys */
-	DROPPED_MAX = 128,        /* dkeys that the listing of a batch leaves out */
-	SCANNED_MAX = 4096,       /* dkeys of one request */
-	STEPS_MAX = 4 << 20,      /* of the filters, after which no further batch begins */
-	STEPS_OF_TURN = 32 << 10, /* the same, between two yields */
+	BATCH_MAX = 64,     /* dkeys */
+	DROPPED_MAX = 128,  /* dkeys that the listing of a batch leaves out */
+	SCANNED_MAX = 4096, /* dkeys of one request */
+	/* After so many steps of the filters, no further batch begins. */
+	STEPS_MAX = 4 << 20,
+	STEPS_OF_TURN = 32 << 10, /* steps of the filters between two yields */
 	ROOM_MIN = 4 * 1024,      /* with less room in the reply no further batch begins */
 };
 
@@ -146,7 +148,8 @@ scan_yield(struct scan *s)
 	co_yield();
 }
 
-/* Half of the room is for the keys, and half for the values. False: no row would fit. */
+/* Set the limits of the next batch's listing. Half of the reply's free space is for the keys, and
+ * half for the values. Returns false if no row would fit. */
 static bool
 batch_plan(const struct scan *s, struct obj_list *list)
 {
@@ -169,7 +172,8 @@ struct sieve {
 	uint64_t steps_end;
 };
 
-/* Whatever is in doubt stays in the listing, and is examined again after its fetch. */
+/* Leave a dkey out of the listing if its first bytes fail the filters. Whatever is in doubt stays
+ * in the listing, and is examined again after its fetch. */
 static int
 sieve_entry(const struct vos_entry *e, const uint8_t *data, void *arg)
 {
@@ -198,7 +202,7 @@ sieve_possible(const struct scan *s)
 	       iod->iod_nr == 1 && iod->iod_recxs[0].rx_idx == 0;
 }
 
-/* As obj_list_here(). */
+/* List dkeys as obj_list_here() does, but leave out those that sieve_entry() rejects. */
 static int co_fn
 sieve_run(struct scan *s, const struct obj_list *m, struct list_out *out)
 {
@@ -223,7 +227,8 @@ sieve_run(struct scan *s, const struct obj_list *m, struct list_out *out)
 	return rc;
 }
 
-/* *ret_more: the next key fits too, and it is not the end. */
+/* List and examine one batch of dkeys. *ret_more: the listing has not ended, and its next key fits
+ * too. */
 static int co_fn
 batch_run(struct scan *s, struct obj_list *list, bool *ret_more)
 {

@@ -1,10 +1,11 @@
 /*
- * What a change will take on all members together. The estimate only has to last until the members
- * have measured the change, so it errs on the high side.
+ * Estimates how much space a change will take on all members together, and charges that to the
+ * quotas of its container and projects. The estimate only has to last until the members have
+ * measured the change, so it errs on the high side.
  *
  * A user who is over a quota must be able to remove, rename, truncate and lock files, and libdfs
  * stores a little for each of these. Such changes are *exempt*: they take no allowance. Any client
- * can dress an update that way, so the service blocks them too if they make the usage grow.
+ * can make an update look like that, so the service blocks them too if they make the usage grow.
  * Delayed changes are exempt as well, because their grants have taken the allowance.
  */
 #include "server/object/obj_quota.h"
@@ -22,15 +23,17 @@
 #include "server/share/buckets.h"
 
 enum {
-	KEY_BYTES = 128,   /* in the index, for a key, */
-	EXTENT_BYTES = 96, /* and for an extent */
+	KEY_BYTES = 128,   /* what a key takes in the index */
+	EXTENT_BYTES = 96, /* what an extent takes there */
 	BLOCK_BYTES = 4096,
-	SUM_SHIFT = 9,             /* checksums take this part of the data */
-	INODE_BYTES = 128,         /* an array of at most this size holds attributes, */
-	ATTRIBUTE_BYTES = 4096,    /* and so does a single value of this */
-	SIDE_KEY_MAX = 3,          /* of a side object (client/dfs/FORMAT.md) */
-	HEADER_KEY_MAX = 21,       /* of a directory's header */
-	REMOVAL_BYTES = 512 << 10, /* a rename or unlink copies small files and their attributes */
+	SUM_SHIFT = 9,          /* checksums take the data's size >> SUM_SHIFT */
+	INODE_BYTES = 128,      /* an array of at most this size holds attributes */
+	ATTRIBUTE_BYTES = 4096, /* a single value of at most this size does too */
+	SIDE_KEY_MAX = 3,       /* the longest dkey of a side object (client/dfs/FORMAT.md) */
+	HEADER_KEY_MAX = 21,    /* the longest dkey of a directory's header */
+	/* The most data that an exempt change may store. A rename or unlink copies small files and
+	 * their attributes. */
+	REMOVAL_BYTES = 512 << 10,
 	WAIT_MS = 2000,
 };
 
@@ -98,7 +101,8 @@ intent_search(const struct vos_dtx_info *info, void *arg)
 	return s->found;
 }
 
-/* A member hears of a commit later than the client does. That change has paid for the entry. */
+/* Return whether a prepared transaction creates the entry. A member hears of a commit later than
+ * the client does, and that transaction has paid for the entry. */
 static bool co_fn
 entry_is_prepared(struct cont_shard *cont, daos_obj_id_t oid, const daos_key_t *dkey)
 {
@@ -111,7 +115,8 @@ entry_is_prepared(struct cont_shard *cont, daos_obj_id_t oid, const daos_key_t *
 	return s.found;
 }
 
-/* Only a member of the entry's group can look. expected: the client has seen the entry. */
+/* Tell whether a directory entry exists. Only a member of the entry's group can look. `expected`:
+ * the client has seen the entry. */
 static enum known co_fn
 entry_exists(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	     const daos_key_t *dkey, bool is_member, bool expected)
@@ -143,7 +148,8 @@ stored_bytes(const struct cont_shard *cont, uint64_t bytes)
 	return bytes + (bytes >> SUM_SHIFT) + EXTENT_BYTES;
 }
 
-/* Every parity member stores a replica of what is no whole stripe. */
+/* Return what an extent takes on all members of an erasure-coded group. Every parity member stores
+ * a replica of what is no whole stripe. */
 static uint64_t
 ec_member_bytes(const struct cont_shard *cont, const struct obj_rw *m, const struct ec_layout *ec,
 		const daos_recx_t *recx, uint64_t rec_bytes)
@@ -156,7 +162,7 @@ ec_member_bytes(const struct cont_shard *cont, const struct obj_rw *m, const str
 	return stripe_nr * (ec->k + ec->p) * cell + (1 + ec->p) * stored_bytes(cont, rest);
 }
 
-/* ec: NULL for a replicated object. */
+/* Add the cost of one value to *cost. ec is NULL for a replicated object. */
 static void
 iod_cost(const struct cont_shard *cont, const struct obj_rw *m, const daos_iod_t *iod,
 	 const struct ec_layout *ec, struct obj_cost *cost)
@@ -213,7 +219,7 @@ obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj
 		charge->entry = entry;
 		cost.grows |= cost.files > 0;
 		if (cost.files == 0 && (m->head.flags & DAOS_COND_DKEY_INSERT) != 0)
-			return 0; /* it will fail with -DER_EXIST */
+			return 0; /* the insert will fail with -DER_EXIST */
 	} else if (oid_is_summary(oid) ||
 		   ((m->head.flags & OBJ_COND_NEW_END) != 0 && cost.data == 1)) {
 		cost.grows =
@@ -237,7 +243,9 @@ obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 	return charge_add(charge, m->head.oid, &cost);
 }
 
-/* Clients choose the projects of users, so any client can escape those quotas anyway. */
+/* Return whether the change may exceed the quota of this project, because it asks for that and is
+ * allowed to. Any client may do so for the quotas of users. Clients choose the projects of users,
+ * so they can escape those quotas anyway. */
 static bool
 is_unbound(struct obj_svc *svc, const struct obj_head *head, uint32_t project)
 {
@@ -246,11 +254,12 @@ is_unbound(struct obj_svc *svc, const struct obj_head *head, uint32_t project)
 	if (head->excess != EXCEEDS_ALL || project >= USER_PROJECT_MIN)
 		return head->excess != EXCEEDS_NONE && project >= USER_PROJECT_MIN;
 	cont_cap_peek(svc->conts, head->cap_id, NULL, 0, &rights);
-	return (rights & CAP_CALLERS) != 0; /* only root has that */
+	return (rights & CAP_CALLERS) != 0; /* only root has that right */
 }
 
-/* A removal anywhere in the transaction counts: renaming a project directory removes a name outside
- * the project, and stores a forward record inside it. */
+/* Take the allowance for the cost of the container or of one project. For the exemption, a removal
+ * anywhere in the transaction counts. Renaming a project directory removes a name outside the
+ * project, and stores a forward record inside it. */
 static int co_fn
 cost_take(struct obj_svc *svc, struct cont_shard *cont, const struct obj_charge *charge,
 	  struct obj_cost *cost, uint64_t deadline_ns)
@@ -304,7 +313,8 @@ obj_charge_end(struct obj_charge *charge, bool begun)
 		free(charge->projects);
 }
 
-/* A user with a limit of rates may delay nothing, because others would wait for it at that rate. */
+/* Return whether to refuse a grant for delayed changes. A user with a rate limit may delay nothing,
+ * because others would wait for those changes at that rate. */
 static bool
 grant_is_barred(struct obj_svc *svc, struct rpc_in *in, const struct grant_ask *ask)
 {

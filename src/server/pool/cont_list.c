@@ -1,3 +1,4 @@
+/* Collects the uuids of a pool's containers, for work that yields between them (cont_list.h). */
 #include "server/pool/cont_list.h"
 
 #include <daos_errno.h>

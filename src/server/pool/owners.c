@@ -1,4 +1,6 @@
-/* Comparing two maps: may the second give this target delegations to enforce that it does not know?
+/*
+ * Compares a pool's next map with the present one, to find out whether this target takes over
+ * groups whose delegations it does not know (owners.h).
  */
 #include "proto/feature.h"
 #include "server/pool/pool_shard.h"

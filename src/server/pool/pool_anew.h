@@ -1,4 +1,7 @@
-/* What others may know about a shard with corrupt metadata. */
+/*
+ * Questions about a pool's shard that has corrupt metadata or cannot be opened, for health reports
+ * (README.md, "When metadata is corrupt").
+ */
 #ifndef SERVER_POOL_ANEW_H
 #define SERVER_POOL_ANEW_H
 

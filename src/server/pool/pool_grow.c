@@ -1,7 +1,7 @@
 /*
- * Shards that grow. Their devices become larger while they serve. VOS takes the new space when it
- * is opened, so the shard then goes the way of one whose device has failed (pool_return.c), and
- * requests are told to try again meanwhile.
+ * Grows the shards of a pool. A shard's devices are enlarged while it serves. VOS takes the new
+ * space only when it is opened. The shard is therefore closed and opened again, like one whose
+ * device has failed (pool_return.c). Requests are told to try again meanwhile.
  */
 #define LOG_FACILITY "pool"
 
@@ -34,7 +34,8 @@ pool_shard_grows(const struct pool_shard *shard)
 	return shard->state == POOL_SHARD_LOST && shard->open_rc == -DER_AGAIN;
 }
 
-/* -DER_NOSPACE: it is open, and smaller than it should be. */
+/* Return 0 if the shard is open with the size that it should have, -DER_NOSPACE if it is open and
+ * smaller, and -DER_AGAIN if it is not open. */
 static int
 outcome(const struct pool_shard *shard)
 {

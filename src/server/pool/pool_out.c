@@ -1,5 +1,6 @@
 /*
- * Shards whose device stays out of order.
+ * Takes a target out of its pool while the device of its shard stays out of order, and brings it
+ * back.
  *
  * No update of a group commits while one of its members is lost. So a shard that has not come back
  * within a moment has its target marked DOWN in the pool's map, and the pool goes on without it.
@@ -8,8 +9,8 @@
  * Such a target holds its engine's lease, and may not know the new map. It is therefore reported
  * only while it can answer nobody: either its shard is empty of requests, or these are stuck in a
  * device and the whole target has stopped serving. Once it has been reported, whatever the answer,
- * it serves again only by a map that says that it is back. That map also voids every report that
- * is still on its way.
+ * it serves again only by a map that says that it is back. That map also voids every report that is
+ * still on its way.
  */
 #define LOG_FACILITY "pool"
 
@@ -23,12 +24,15 @@
 #include "runtime/xs.h"
 
 enum {
-	GRACE_MS = 1000, /* three attempts to open it again */
-	STUCK_MS = 5000, /* requests may wait for a silent peer for some seconds */
+	GRACE_MS = 1000, /* before a report; time for three attempts to open the shard */
+	/* Requests count as stuck after this long. Until then they may just be waiting for a silent
+	 * peer. */
+	STUCK_MS = 5000,
 	URGENT_STUCK_MS = 1000,
 	POLL_MS = 50,
 	ASK_MAX_MS = 2000,
-	/* The time away doubles with each relapse, so that it soon exceeds rebuild_delay. */
+	/* A target that has gone out stays away for at least AWAY_MIN_MS. That time doubles
+	 * whenever it fails again within RELAPSE_MS, so that it soon exceeds rebuild_delay. */
 	AWAY_MIN_MS = 10000,
 	AWAY_MAX_MS = 3600000,
 	RELAPSE_MS = 600000,
@@ -40,7 +44,8 @@ is_lost(const struct pool_shard *shard)
 	return shard->state == POOL_SHARD_LOST;
 }
 
-/* The other causes pass within a moment, or take the whole engine out. */
+/* Return whether the shard is lost for a reason that is worth reporting. The other reasons pass
+ * within a moment, or take the whole engine out. */
 static bool
 cannot_write(const struct pool_shard *shard)
 {
@@ -105,7 +110,8 @@ report(struct pool_shard *shard)
 	shard->written_off = tab->return_ops->is_down(shard, tab->return_arg);
 }
 
-/* Returns when to look again; 0: when the map has changed. */
+/* Report the lost shard if that is due. Returns when to look again, or 0 to wait until the map has
+ * changed. */
 static uint64_t co_fn
 look(struct pool_shard *shard, uint32_t *ask_ms)
 {
@@ -251,7 +257,9 @@ pool_tab_retry(struct pool_tab *tab)
 	pool_tab_walk(tab, retry_one, NULL);
 }
 
-/* The service has ignored the name of a shard that it does not know. */
+/* Tell the management service that the target is back, and return whether that is settled. For a
+ * shard that was never reported, -DER_NONEXIST settles it too, because the service has ignored the
+ * name of a shard that it does not know. */
 static bool co_fn
 return_tell(struct pool_shard *shard)
 {

@@ -1,6 +1,7 @@
 /*
- * Shards that are closed while nobody needs them. An open shard takes descriptors, mappings and
- * memory, so a target with many pools keeps only some open. README.md has the rules.
+ * Closes the shards of pools while nobody needs them, and opens them again. Such a closed shard is
+ * asleep. An open shard takes descriptors, mappings and memory, so a target with many pools keeps
+ * only some open. README.md has the rules.
  *
  * A shard falls asleep and wakes as one whose device has failed and returns (pool_return.c), but
  * the pool goes on counting on it, and requests are told to try again. One timer chooses the
@@ -26,21 +27,24 @@
 
 enum {
 	KEPT_NR = 64,    /* shards that stay open although they are idle */
-	WORKING_NR = 16, /* further ones may wake for background work */
+	WORKING_NR = 16, /* so many further shards may wake for background work */
 	POLL_MIN_MS = 20,
 	POLL_URGENT_MS = 100,
 	POLL_MAX_MS = 10000,
-	/* Together they exceed STAY_NS. A shard that can never open must not close all others. */
+	/* How often, and at which interval, an opening that lacks memory closes another shard.
+	 * Together they exceed STAY_NS. The number is limited, because a shard that can never open
+	 * must not close all others. */
 	MAKE_ROOM_NR = 8,
 	MAKE_ROOM_MS = 250,
 };
-#define STAY_NS    (1000 * MS_NS)   /* whoever has woken a shard tries again within this */
-#define IDLE_NS    (10000 * MS_NS)  /* without a request */
-#define TURN_NS    (120000 * MS_NS) /* for background work, while others wait */
+/* A shard stays open at least this long, because whoever has woken it tries again by then. */
+#define STAY_NS    (1000 * MS_NS)
+#define IDLE_NS    (10000 * MS_NS)  /* a shard without a request for this long is idle */
+#define TURN_NS    (120000 * MS_NS) /* a turn for background work, while others wait */
 #define AWAIT_NS   (3000 * MS_NS)
 #define RETRY_NS   (1500 * MS_NS)  /* a client that waits asks again within this */
 #define ORDER_NS   (4000 * MS_NS)  /* the order of the pools lasts for several retries */
-#define OVERDUE_NS (20000 * MS_NS) /* then a shard gets room whatever the order is */
+#define OVERDUE_NS (20000 * MS_NS) /* after this wait a shard opens whatever the order is */
 
 struct waiter {
 	struct list link;
@@ -96,7 +100,8 @@ cont_add(const uuid_t uuid, void *arg)
 	return rc;
 }
 
-/* A schedule asks for every container's newest change in each period. */
+/* Remember each container's newest change before the shard is closed. A schedule of snapshots asks
+ * for that in each period, and would wake the shard. */
 static void co_fn
 conts_note(struct pool_shard *shard)
 {
@@ -182,7 +187,8 @@ change_run(void *arg)
 	pool_shard_put(shard);
 }
 
-/* Without memory nothing changes, and the next request or look tries again. */
+/* Start to close or to open the shard. Returns false without memory. Then nothing changes, and the
+ * next request or look tries again. */
 static bool
 change(struct pool_shard *shard)
 {
@@ -242,7 +248,8 @@ pool_shard_sleep_if_crowded(struct pool_shard *shard)
 
 /* --- the order --- */
 
-/* The higher one is preferred. The engines' clocks show the system's time, so they agree. */
+/* Return the shard's place in the present order of the pools. The higher one is preferred. The
+ * engines' clocks show the system's time, so they agree. */
 static uint64_t
 priority_of(const struct pool_shard *shard)
 {
@@ -251,7 +258,8 @@ priority_of(const struct pool_shard *shard)
 	return hash_bytes(shard->uuid, sizeof(uuid_t), hash_u64(period));
 }
 
-/* A shard that is created, or returns from a failure, has no turn to wait for. */
+/* Return the priority of a shard that waits to be opened. One that is created, returns from a
+ * failure or is overdue comes first. */
 static uint64_t
 waiter_priority(const struct waiter *w)
 {
@@ -297,7 +305,8 @@ enum need {
 struct census {
 	uint64_t now_ns;
 	uint32_t nr[NEED_NR];
-	struct pool_shard *oldest[NEED_NR]; /* the first to fall asleep, of those that may */
+	/* For each need, the shard that falls asleep first, of those that may. */
+	struct pool_shard *oldest[NEED_NR];
 	struct pool_shard
 	    *due[SHARD_URGENT_WORK + 1]; /* has slept longest of those with such work */
 	uint32_t open_nr, falling_nr, waking_nr, asleep_nr;
@@ -348,7 +357,8 @@ count(struct pool_shard *shard, void *arg)
 	c->asleep_nr++;
 	if (shard->returning) {
 		c->waking_nr += shard->sleep.waking;
-		/* A request inside may wait for another shard. */
+		/* A shard with a request inside does not count, because that request may wait for
+		 * another shard. */
 		c->falling_nr += !shard->sleep.waking && shard->user_nr == 0;
 		return;
 	}
@@ -366,7 +376,8 @@ least_needed(const struct census *c, enum need most)
 	return NULL;
 }
 
-/* A busy shard gives way only to those that are preferred to it. */
+/* Return the shard that has to close for the waiters, or NULL. A busy shard gives way only to those
+ * that are preferred to it. */
 static struct pool_shard *
 giving_way(struct pool_room *room, const struct census *c)
 {
@@ -480,7 +491,8 @@ pool_room_take(struct pool_shard *shard)
 	return rc;
 }
 
-/* The bound is an estimate, because connections and other processes use the same limits. */
+/* An opening can lack memory within the bound, because that is an estimate. Connections and other
+ * processes use the same limits. */
 bool co_fn
 pool_room_make(struct pool_shard *shard, int rc, uint32_t attempt)
 {

@@ -1,8 +1,8 @@
 /*
- * Stamping shards (store/vos/integrity/vos_stamp.h), so that a file that was restored alone is
- * recognized. A shard is stamped when it is open and its engine has joined, a second after it has
- * changed, and when it is closed before that second has passed. The engine keeps the stamps in its
- * superblock.
+ * Stamps the shards of pools. A stamp is a number that is written into each of a shard's files, so
+ * that a file that was restored alone is recognized (store/vos/integrity/vos_stamp.h). A shard is
+ * stamped when it is open and its engine has joined, a second after it has changed, and when it is
+ * closed before that second has passed. The engine keeps the stamps in its superblock.
  */
 #define LOG_FACILITY "pool"
 
@@ -31,7 +31,8 @@ pool_stamp_note_gap(struct pool_shard *shard)
 	shard->unstamped_to = shard->conf.nvme_bytes != 0 ? vos_pool_max_epoch(shard->vos) : 0;
 }
 
-/* Returns whether another stamp is due. The time keeps apart two copies that have both run. */
+/* Stamp the shard, and return whether another stamp is due. The stamp depends on the time, so that
+ * two copies of a shard that have both run get different ones. */
 static bool co_fn
 stamp(struct pool_shard *shard)
 {

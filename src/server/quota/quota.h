@@ -1,4 +1,8 @@
-/* Usage and quotas on one target (README.md). Everything here runs on the target's xstream. */
+/*
+ * Usage and quotas on one target (README.md). An account is a container or a project directory. The
+ * engine holds an allowance for each account with a limit, and its targets draw from that before
+ * they write. Everything here runs on the target's xstream.
+ */
 #ifndef SERVER_QUOTA_H
 #define SERVER_QUOTA_H
 
@@ -15,14 +19,18 @@ struct quota_draw {
 	uint64_t version; /* of the pool's limits, as the target knows it */
 	uint64_t need[QUOTA_UNIT_NR];
 	uint64_t deadline_ns;
-	bool spare; /* for a grant: it gets at most need, and only what no update waits for */
-	/* The answer. If need is all zeros, the engine gives it at once, and may not know yet. */
+	/* The draw is for a mount's grant. It gets at most `need`, and only what no update waits
+	 * for. */
+	bool spare;
+	/* The answer. If `need` is all zeros, the engine answers at once, even if it has not heard
+	 * from the service yet. */
 	uint64_t got[QUOTA_UNIT_NR]; /* at least need, or QUOTA_UNLIMITED */
 	bool blocked;                /* as in Quota.Grant */
 };
 
 struct quota_target_ops {
-	/* -DER_QUOTA_LIMIT; -DER_AGAIN: there was no decision in time. */
+	/* Draw from the engine's allowance. -DER_QUOTA_LIMIT; -DER_AGAIN: there was no decision in
+	 * time. */
 	int co_fn (*draw)(void *arg, struct quota_draw *draw);
 	/* Have the other members enter the updates that this target has committed, and so count
 	 * them. */
@@ -33,8 +41,8 @@ struct quota_target_ops {
 	 * down. Returns their number. */
 	uint32_t (*down_members)(void *arg, const uuid_t pool, const uuid_t cont,
 				 const struct vos_oid *oid, uint32_t ret_ids[PLACE_SHARD_MAX]);
-	/* An update that takes so much has begun, or has found no room. Must its client repeat it,
-	 * because room is being made? */
+	/* Tell whether a client must repeat its update, because space is being freed. The update
+	 * has reserved `taken`, or with `refused` has failed to. */
 	bool co_fn (*puts_off)(void *arg, const struct cont_shard *cont, const struct vos_io *io,
 			       struct reserve_space taken, bool refused);
 };
@@ -44,16 +52,16 @@ struct quota_target {
 	const struct quota_target_ops *ops;
 	void *ops_arg;
 	_Atomic bool *changed; /* set when quota_collect() has something to do */
-	struct htable slots;
-	bool has_absent;    /* some slot may count for absent members */
-	struct list active; /* the slots that were charged since the last collection */
+	struct htable slots;   /* a struct quota_slot for each account */
+	bool has_absent;       /* some slot may count for absent members */
+	struct list active;    /* the slots that were charged since the last collection */
 	struct list pools;
 	struct list reservations;
 	/* quota_grant.c: */
 	struct htable grants_by_session;
 	struct list grants, granting_pools;
-	struct xs_timer grant_timer; /* armed while there are any */
-	uint64_t serving_ns;         /* since its first update, or 0 */
+	struct xs_timer grant_timer; /* armed while there are grants */
+	uint64_t serving_ns;         /* when it got its first update, or 0 */
 };
 
 void quota_target_init(struct quota_target *qt, struct pool_tab *shards, _Atomic bool *changed,
@@ -68,7 +76,7 @@ quota_applies(const struct cont_shard *cont)
 	return cont->pool->settings.quota_version != 0;
 }
 
-/* What an update has taken from the allowance of one account. Starts as zeros. */
+/* What an update has taken from the allowance of one account. Initialize it with zeros. */
 struct quota_ticket {
 	struct quota_slot *slot;
 	uint64_t taken[QUOTA_UNIT_NR];
@@ -89,18 +97,19 @@ void quota_put(struct quota_ticket *ticket, bool begun);
 int co_fn quota_reserve(struct quota_target *qt, struct cont_shard *cont,
 			const struct obj_reserve *m, uint64_t deadline_ns,
 			struct reserve_space *ret_space);
-/* Take a ticket from the client's reservation, in place of quota_take(). False: it has not reserved
- * that much. */
+/* Take a ticket from the client's reservation, in place of quota_take(). Returns false if the
+ * client has not reserved that much. */
 bool quota_take_reserved(struct quota_target *qt, const struct cont_shard *cont,
 			 const uint64_t client[2], uint32_t project,
 			 const uint64_t need[QUOTA_UNIT_NR], struct quota_ticket *ret_ticket);
-/* vos_update_begin() for a client's update, on any member. -DER_NOSPACE also if it would take what
- * others have reserved; -DER_AGAIN: it might, and the target will soon know.
- * -DER_UPDATE_AGAIN: EC aggregation is making room. */
+/* Call vos_update_begin() for a client's update, on any member. The result is also -DER_NOSPACE if
+ * the update would take what others have reserved, and -DER_AGAIN if the target does not know that
+ * yet. -DER_UPDATE_AGAIN: EC aggregation is freeing space. */
 int co_fn quota_update_begin(struct quota_target *qt, const struct cont_shard *cont,
 			     const struct obj_head *head, struct vos_cont *vos,
 			     const struct vos_io *io, struct vos_update **ret_up);
-/* Check again when a staged update has been taken back, because its blocks have counted as free. */
+/* Repeat that check for a staged update that is about to be prepared, because its blocks have
+ * counted as free meanwhile. */
 int quota_staged_check(struct quota_target *qt, const struct cont_shard *cont,
 		       const struct obj_head *head, const struct vos_io *staged);
 
@@ -109,7 +118,7 @@ int quota_staged_check(struct quota_target *qt, const struct cont_shard *cont,
 enum quota_change_kind {
 	QUOTA_DIRECT,
 	QUOTA_DELAYED, /* it comes under a holder's session, whose grants may have lapsed */
-	QUOTA_GRANTED, /* and the quotas have lately allowed a grant of that session here */
+	QUOTA_GRANTED, /* delayed, and that session has lately got a grant of quota here */
 };
 
 /* Serve RESERVE_GRANT. */

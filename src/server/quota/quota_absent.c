@@ -1,6 +1,7 @@
 /*
- * Counts the directory entries that members miss while they are down. Without that, a new file
- * would count only by the fractions of its live replicas.
+ * Counts the directory entries that members miss while they are down. Each replica counts an entry
+ * as a fraction of a file. Without this, a new file would count only with the fractions of its live
+ * replicas.
  *
  * The first live member of a group adds the missing fractions to its own figures, until the other
  * member has resynced or has left the layout. These sums are only in memory.

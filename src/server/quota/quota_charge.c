@@ -1,6 +1,8 @@
 /*
- * Charging updates to a target's part of an allowance. The usual case is one lookup and one
- * subtraction. Otherwise the target draws more from its engine, through the mailbox.
+ * Charges updates against a quota. A target holds a part of its engine's allowance, which is the
+ * amount that the engine may use up without asking the management service. The usual case is one
+ * lookup and one subtraction. Otherwise the target draws more from its engine, with a message to
+ * the engine's thread.
  */
 #include "server/quota/quota_slot.h"
 

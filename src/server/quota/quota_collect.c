@@ -1,6 +1,7 @@
 /*
- * Telling the engine how the accounts on this target have changed. VOS says which counters to read.
- * Each slot keeps what it told last, so the engine only adds up differences.
+ * Tells the engine how the usage of containers and projects on this target has changed. Each of
+ * those accounts has a slot here. VOS says which counters to read. Each slot keeps what it told
+ * last, so the engine only adds up differences.
  *
  * A shard that cannot be entered keeps its last figures, until it leaves the layout. Containers
  * that are older than their counters are counted here too, for a bounded time in each collection.
@@ -25,11 +26,11 @@ struct quota_pool {
 	struct list link;
 	uuid_t uuid;
 	uint32_t map_ver;
-	bool counts; /* by that map */
+	bool counts; /* the shard counts toward the quotas under that map */
 	uint64_t listing_nr;
 	bool listed;           /* the slots agree with VOS but for the changes that it has noted */
-	bool empty;            /* they are all zero */
-	struct list uncounted; /* of slots */
+	bool empty;            /* all its slots are zero */
+	struct list uncounted; /* the slots whose containers still have to be counted */
 };
 
 struct collection {
@@ -103,7 +104,8 @@ usage_heard(const uuid_t cont, uint32_t project, const struct vos_usage *usage, 
 	return slot_tell(c, slot, &is);
 }
 
-/* vos NULL: nothing counts. */
+/* Read all counters of the pool, and set the slots without one to zero. With vos NULL, nothing of
+ * the pool counts. */
 static int co_fn
 pool_list(struct collection *c, struct vos_pool *vos)
 {
@@ -122,7 +124,8 @@ pool_list(struct collection *c, struct vos_pool *vos)
 	return rc;
 }
 
-/* Each step notes a change, which brings the next collection. */
+/* Count the containers that are older than their counters, for a bounded time. Each step notes a
+ * change, which causes the next collection. */
 static int co_fn
 pool_count(struct quota_pool *pool, struct pool_shard *shard)
 {
@@ -231,8 +234,9 @@ debt_repay(struct quota_slot *slot, int unit, uint64_t amount)
 	return amount - reported;
 }
 
-/* An update on a drive that hangs never puts its ticket back. Near the limit, the other writers
- * would wait for that room until they time out. So it counts as spent, and a round measures it. */
+/* Count all that the slot's tickets still hold as spent, and return that amount. An update on a
+ * drive that hangs never puts its ticket back. Near the limit, the other writers would wait for
+ * that part of the quota until they time out. The next round measures what was really written. */
 static uint64_t
 debt_write_off(struct quota_slot *slot, int unit)
 {
@@ -265,8 +269,8 @@ allowance_return(struct quota_target *qt, struct quota_slot *slot, struct quota_
 	return 0;
 }
 
-/* The next round ends the reservation of what is reported as spent, so all members must have it by
- * then. */
+/* Have the other members hear of the commits of what was spent. The next round ends the reservation
+ * of what is reported as spent, so all members must have it by then. */
 static void co_fn
 spending_settle(struct quota_target *qt)
 {

@@ -1,13 +1,14 @@
 /*
- * Grants, as in Lustre. A mount delays a change only against room that
- * every member of the change's group has reserved (client/dfs/behind/README.md).
+ * Reserves space and quota for the changes that mounts delay. Such a reservation is a grant, as in
+ * Lustre. A mount delays a change only against space that every member of the change's group has
+ * reserved (client/dfs/behind/README.md).
  *
  * Invariant: no direct update leaves a tier less free space than is reserved in it, and the quotas
  * count reserved bytes and files as taken. A delayed change therefore needs no check of its own.
  * The target does not subtract it from the grant: the mount's next request does.
  *
- * The table is in memory. Mounts renew their grants every GRANT_USE_MS. Until they have
- * done so after a restart, the target assumes that as much is reserved as it would ever grant.
+ * The table is in memory. Mounts renew their grants every GRANT_USE_MS. Until they have done so
+ * after a restart, the target assumes that as much is reserved as it would ever grant.
  */
 #include "server/quota/quota_slot.h"
 
@@ -29,11 +30,11 @@ enum {
 	TICK_MS = 1000,
 	DRAW_MS = 1000,
 	GRANTS_MAX = 1 << 17,
-	/* Parts of a tier: */
-	MOST_SHARE = 8,          /* all grants together */
-	FLOOR_SHARE = 64,        /* with less free space nothing more is reserved */
-	GRANT_SHARE = 2,         /* of the rest, for one request */
-	SLACK_BYTES = 256 << 10, /* for the nodes of trees, which no estimate has */
+	/* The next three are divisors. The first two apply to the size of a tier. */
+	MOST_SHARE = 8,          /* all grants together get at most this share */
+	FLOOR_SHARE = 64,        /* with a smaller share free, nothing more is reserved */
+	GRANT_SHARE = 2,         /* one request gets at most this share of the rest */
+	SLACK_BYTES = 256 << 10, /* for the nodes of trees, which no estimate includes */
 };
 
 enum tier { TIER_META, TIER_BULK, TIER_NR };
@@ -46,7 +47,7 @@ struct pool_sum {
 	uint64_t bytes[TIER_NR];
 };
 
-/* Of one session, for one project. */
+/* What one session has reserved for one project. */
 struct grant {
 	struct hnode node;
 	struct list link;
@@ -55,7 +56,7 @@ struct grant {
 	uint64_t session, seq, renewed_ns;
 	uint32_t project;
 	bool busy;    /* a request waits for the quotas */
-	bool allowed; /* by the quotas, until their lease ends */
+	bool allowed; /* the quotas have allowed it, and that lease has not ended */
 	uint64_t bytes[TIER_NR];
 	struct quota_ticket tickets[ACCOUNT_NR];
 };
@@ -201,7 +202,8 @@ tiers_of(const struct pool_shard *pool)
 					    : UINT64_MAX};
 }
 
-/* The client does not know the pool's threshold. */
+/* Return whether a grant's data may be stored in this tier. It must be reserved in each such tier,
+ * because the client does not know the pool's threshold. */
 static bool
 data_may_go(const struct tiers *s, enum tier tier)
 {
@@ -231,7 +233,7 @@ space_hold(struct grant *g, const struct tiers *s, const struct grant_amount *ke
 	bytes_set(g, bytes);
 }
 
-/* Lower more to what the tiers allow, beyond all that is held. */
+/* Lower *more to what the tiers allow, beyond all that is held. */
 static void
 space_limit(const struct pool_sum *pool, const struct tiers *s, struct reserve_space reserved,
 	    struct grant_amount *more)
@@ -263,7 +265,7 @@ quota_of(const struct grant_amount *a, uint64_t ret[QUOTA_UNIT_NR])
 	ret[QUOTA_FILES] = a->of[GRANT_FILES];
 }
 
-/* Lower more to what one account allows. */
+/* Lower *more to what the quota of one container or project allows. */
 static int co_fn
 account_limit(struct quota_target *qt, const struct cont_shard *cont, uint32_t project,
 	      const struct grant_ask *ask, struct quota_ticket *ticket, struct grant_amount *more)
@@ -333,7 +335,8 @@ quota_grant(struct quota_target *qt, const struct cont_shard *cont, const struct
 	*more = m->grant.want;
 	space_hold(g, &s, &m->grant.keep, &none);
 	space_limit(g->pool, &s, quota_space_reserved(qt, cont->pool), more);
-	space_hold(g, &s, &m->grant.keep, more); /* others run while the quotas are asked */
+	/* Hold it now, because others run while the quotas are asked. */
+	space_hold(g, &s, &m->grant.keep, more);
 	if (quota_applies(cont))
 		quota_limit(qt, cont, g, &m->grant, more);
 	else

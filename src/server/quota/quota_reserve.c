@@ -1,7 +1,8 @@
 /*
- * Reservations (README.md). Reserved space stays free in VOS, and the updates of other clients must
- * leave it so. Reserved quota is a ticket that lasts, and from which the holder's updates get
- * theirs. Both are only in memory.
+ * Reserves space and quota for the coming updates of one client, and checks other updates against
+ * all that is reserved (README.md). Reserved space stays free in VOS, and the updates of other
+ * clients must leave it so. Reserved quota is a ticket that lasts, and from which the holder's
+ * updates get theirs. Both are only in memory.
  */
 #include "server/quota/quota_slot.h"
 
@@ -23,7 +24,7 @@
 enum {
 	BLOCK_BYTES = 4096,
 	HEAP_VALUE_MAX = 512 << 10,
-	VERSION_BYTES = 128,        /* of the index, at least */
+	VERSION_BYTES = 128,        /* what a version takes in the index, at least */
 	UNCHARGED_BYTES = 33 << 20, /* as much as changes that are exempt from quotas may add */
 };
 
@@ -39,7 +40,7 @@ struct reservation {
 	uint64_t id, client[2];
 	uint64_t until_ns;
 	struct reserve_space left;
-	struct reserved_account *accounts; /* by project */
+	struct reserved_account *accounts; /* sorted by project */
 	uint32_t account_nr, account_cap;
 };
 
@@ -63,7 +64,8 @@ quota_reservations_expire(struct quota_target *qt, uint64_t now_ns)
 			reservation_end(r);
 }
 
-/* client NULL: whoever has it. The result is valid until the next yield. */
+/* Return the container's reservation if this client has it, or NULL. With client NULL, any client's
+ * counts. The result is valid until the next yield. */
 static struct reservation *
 reservation_find(struct quota_target *qt, const struct cont_shard *cont, const uint64_t client[2])
 {
@@ -110,7 +112,8 @@ value_add(uint64_t bytes, uint64_t large_from, struct reserve_space *sum)
 	sum->heap_bytes += bytes > 0 ? VERSION_BYTES : 0;
 }
 
-/* A lower bound, so that the rest of a reservation covers the rest of its updates. */
+/* Estimate the space that an update takes. It is a lower bound, so that the rest of a reservation
+ * covers the rest of its updates. */
 static struct reserve_space
 space_taken(const struct vos_io *io, const struct pool_shard *pool, bool has_bulk)
 {
@@ -129,7 +132,8 @@ space_taken(const struct vos_io *io, const struct pool_shard *pool, bool has_bul
 	return sum;
 }
 
-/* Small updates pass, because removals need them. */
+/* Return whether the update would use the space that the pool keeps for rebuilds. Small updates
+ * pass, because removals need them. */
 static bool
 takes_rebuild_space(const struct pool_shard *pool, const struct vos_io *io)
 {
@@ -146,7 +150,8 @@ takes_rebuild_space(const struct pool_shard *pool, const struct vos_io *io)
 	return (taken.large_bytes != 0 || space.nvme_total == 0) && !pool_shard_spare(pool, &space);
 }
 
-/* VOS has set the update's own space aside. */
+/* Check that an update leaves the reserved space free, or charge it to its client's own
+ * reservation. VOS has already set the update's own space aside. */
 static int
 update_check(struct quota_target *qt, const struct cont_shard *cont, const struct obj_head *head,
 	     const struct vos_io *io)
@@ -200,8 +205,9 @@ quota_update_begin(struct quota_target *qt, const struct cont_shard *cont,
 {
 	int rc;
 
-	/* A full pool is about to be purged, so it must go on recording access times. A
-	 * truncation removes its mark again. */
+	/* Two kinds of updates may use the space that is kept for removals. A full pool is about to
+	 * be purged, so it must go on recording access times. A truncation removes its mark
+	 * again. */
 	if (oid_is_mark(io->oid.id) ||
 	    (oid_holds_atimes(io->oid.id) && !vos_pool_reserve_is_scarce(cont->pool->vos))) {
 		struct vos_io favoured = *io;
@@ -232,7 +238,8 @@ quota_staged_check(struct quota_target *qt, const struct cont_shard *cont,
 	return update_check(qt, cont, head, &io);
 }
 
-/* Nobody may keep more space from others than the quotas would let them fill. */
+/* Check that the quota allows this much space. Nobody may keep more space from others than the
+ * quotas would let them fill. */
 static int co_fn
 space_permitted(struct quota_target *qt, const struct cont_shard *cont,
 		const struct reserve_space *space, uint64_t deadline_ns)

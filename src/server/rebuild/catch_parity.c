@@ -47,7 +47,8 @@ snapshot_before(const struct vos_cont *vos, uint64_t epoch)
 	return ec_interval_of(vos, epoch).after;
 }
 
-/* Did this parity come with a hole over its stripe? What parity_doubt() adds has none. */
+/* Return whether this parity came with a hole over its stripe. The lost parity that parity_doubt()
+ * adds has none. */
 static bool co_fn
 parity_has_hole(const struct catch_into *into, const struct vos_range *parity, uint64_t epoch)
 {
@@ -223,7 +224,8 @@ replica_write(const struct catch_work *a, const struct catch_change *c, const st
 	return 0;
 }
 
-/* The parity that came with a copy's stripe is here. Compute it again if its bytes may not be. */
+/* A replica belongs to a stripe whose parity this member already has. Compute that parity again if
+ * its bytes may be missing. */
 static int co_fn
 parity_renew(const struct catch_work *a, const struct vos_range *parity, const struct vos_io *copy)
 {
@@ -251,11 +253,13 @@ parity_renew(const struct catch_work *a, const struct vos_range *parity, const s
 }
 
 /*
- * A copy of records, to a member with parity. They may have come with a whole stripe of which it
- * has entered the parity. From a member with data the copy is not needed then. Another one with
- * parity that has a copy has missed that stripe, and got it from those with data. Parity that only
- * one has is of no use, and the others would fold and unfold as if it were not there: so it goes,
- * and the copies replace the hole that came with it.
+ * These records may have come with a whole stripe, whose parity this member has stored. If the
+ * source is a data member, the copy is not needed then.
+ *
+ * If the source is another parity member that has a replica, it has missed that stripe, and got it
+ * from the data members. Parity that only one member has is of no use, and the others would fold
+ * and unfold as if it were not there. So the parity is punched, and the replicas replace the hole
+ * that came with it.
  */
 int co_fn
 catch_replica_write(const struct catch_work *a, const struct vos_range *parity, struct vos_io *io,
@@ -283,7 +287,7 @@ catch_replica_write(const struct catch_work *a, const struct vos_range *parity, 
 	return rc != 0 ? rc : dtx_copy_write(into->vos, io, c->data);
 }
 
-/* As it was kept when it was new (server/ec/request/obj_ec.c). */
+/* The copy pins what the version pinned when it was new (server/ec/request/obj_ec.c). */
 uint8_t
 catch_hold_of(const struct catch_work *a, const struct catch_change *c)
 {

@@ -1,4 +1,7 @@
-/* Decodes a source's stream of changes (proto/object/catch_proto.h), and cuts it into runs. */
+/*
+ * Decodes a source's stream of changes (proto/object/catch_proto.h), and cuts it into runs. A run
+ * is a sequence of changes that must be applied in order. It ends at the next dkey at the latest.
+ */
 #include <stdckdint.h>
 
 #include "server/ec/ec_extents.h"

@@ -1,10 +1,13 @@
-/* Stores a punch or a version as the source has sent it, or finds that it is here already. */
+/*
+ * Stores a punch or a version that the source of a resync, rebuild or repair has sent, or finds
+ * that this target has it already.
+ */
 #include <sys/param.h>
 
 #include "server/rebuild/catch_apply.h"
 
-/* What comes was done elsewhere, perhaps before a snapshot that is there already, or below what was
- * aggregated here. */
+/* The order with which copied changes are stored. They were made on other targets, so they may be
+ * older than a snapshot that exists here, or than what has been aggregated here. */
 const struct vos_order catch_order = {.flags =
 					  VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
 
@@ -43,7 +46,8 @@ single_is_here(struct vos_cont *vos, const struct vos_io *io)
 	return rc;
 }
 
-/* A version may have been entered in pieces. */
+/* Return 0 if this target has the whole extent at that epoch. It may have been stored in several
+ * pieces. */
 static int co_fn
 extent_is_here(struct vos_cont *vos, const struct vos_io *io)
 {
@@ -67,7 +71,7 @@ extent_is_here(struct vos_cont *vos, const struct vos_io *io)
 	return 0;
 }
 
-/* Whatever keeps the value from being found, copying it is right. */
+/* Every error counts as a missing value, because copying the value is right in any case. */
 int co_fn
 catch_value_find(const struct catch_work *a, const struct catch_change *c, const struct vos_io *io)
 {
@@ -97,7 +101,8 @@ version_see(const struct vos_change *ch, void *arg)
 	return 0;
 }
 
-/* Only a listing tells the versions of one epoch apart. */
+/* Return whether this target has the version with that epoch and operation number. Only a listing
+ * tells the versions of one epoch apart. */
 static bool co_fn
 version_is_here(const struct catch_work *a, const struct catch_change *c, const struct vos_io *io)
 {
@@ -117,7 +122,8 @@ version_is_here(const struct catch_work *a, const struct catch_change *c, const 
 	       s.left.rx_nr == 0;
 }
 
-/* The store takes room before it finds that it has a version, and a full target has none. */
+/* VOS allocates space before it finds that it has a version already. So after -DER_NOSPACE, this
+ * looks whether the version is here. */
 int co_fn
 catch_value_write(const struct catch_work *a, const struct catch_change *c, const struct vos_io *io)
 {

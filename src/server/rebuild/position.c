@@ -20,8 +20,9 @@ enum {
 	/* How far a position's epoch lies in the past. No write is accepted that late. The epoch is
 	 * also well before the lacks_from of any source that fails from now on. */
 	HORIZON_MS = 6 * DTX_AGE_MS,
-	POSITION_EC = 1,   /* the resync has copied erasure-coded objects */
-	POSITION_WAVE = 2, /* its source is a wave; older positions lack this, and are ignored */
+	POSITION_EC = 1, /* a flag: the resync has copied erasure-coded objects */
+	/* A flag: `source` names a wave of sources. Older positions lack it, and are ignored. */
+	POSITION_WAVE = 2,
 };
 
 uint64_t

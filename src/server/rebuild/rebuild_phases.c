@@ -51,8 +51,8 @@ outdated(const struct pass *p)
 
 /* --- purge --- */
 
-/* A target that was rebuilt elsewhere while it was down deletes nothing yet, because its shards may
- * be needed after a further loss. */
+/* Returns true if this target was rebuilt elsewhere while it was down. Such a target deletes
+ * nothing yet, because its shards may be needed after a further loss. */
 static bool
 is_former_owner(const struct pass *p)
 {
@@ -115,7 +115,7 @@ stray_add(const struct vos_change *ch, void *arg)
 	return 0;
 }
 
-/* The container's mutex keeps aggregation out. */
+/* Delete a stray shard. The container's mutex keeps aggregation out meanwhile. */
 static int co_fn
 stray_drop(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const struct vos_oid *oid)
 {
@@ -313,8 +313,8 @@ struct phase_runner {
 	struct pool_shard *pool; /* entered until the coroutine ends */
 	uint32_t failed_nr;      /* failed passes in a row, under this map version */
 	uint32_t full_nr;
-	uint64_t since_ns; /* of the first of them */
-	uint64_t begin_ns; /* of the last pass */
+	uint64_t since_ns; /* when the first of those passes failed */
+	uint64_t begin_ns; /* when the last pass began */
 };
 
 /* Return whether the rebuild fails for good, because another pass would end in the same way. */

@@ -28,7 +28,8 @@ resync_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 	 * values and creates a missing shard. */
 	if (self != first && (rc = catch_replace(svc, cont, vos, oid)) != 0 && rc != -DER_CSUM)
 		return rc;
-	/* The copied versions may lie below the epoch that aggregation had reached. */
+	/* Make aggregation start again, because the copied versions may lie below the epoch that it
+	 * had reached. */
 	co_mutex_lock(&cont->opening);
 	rc = vos_aggregate_again(vos);
 	co_mutex_unlock(&cont->opening);

@@ -494,7 +494,8 @@ source_idx(const struct pass *p)
 	return (uint32_t)(p->source - p->pool->resync.sources);
 }
 
-/* A pass writes only to a shard of which this target is the future owner or a resyncing member. */
+/* Returns true if this target does not serve the shard yet. A pass writes only to a shard of which
+ * this target is the future owner or a resyncing member. */
 static bool
 is_not_serving(const struct pass *p, const struct cont_shard *cont, const struct vos_oid *oid)
 {

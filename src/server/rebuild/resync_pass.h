@@ -1,7 +1,8 @@
 /*
- * Declarations that the files of a resync and of a rebuild share. A pass (struct pass in catch.h)
- * is one attempt to do a target's work for one pool under one map version. A new map ends the pass,
- * and the next pass continues from the saved position.
+ * The steps of a resync and of a rebuild, and their requests to the sources, which are the targets
+ * that they copy from. A pass (struct pass in catch.h) is one attempt to do a target's work for one
+ * pool under one map version. A new map ends the pass, and the next pass continues from the saved
+ * position.
  */
 #ifndef SERVER_RESYNC_PASS_H
 #define SERVER_RESYNC_PASS_H
@@ -18,8 +19,8 @@ pass_is_over(const struct pass *p)
 	       p->pool->state != POOL_SHARD_OPEN || !p->svc->ops->may_serve(p->svc->ops_arg);
 }
 
-/* A target with gaps has several records in the map, which resync separately. Return whether this
- * pass resyncs the groups of record t. */
+/* Return whether this pass resyncs the groups of record t. A target can have several records in the
+ * map (gaps, in cluster/map/README.md), which resync separately. */
 static inline bool
 pass_is_for_record(const struct pass *p, struct map_target t)
 {
@@ -60,9 +61,10 @@ int co_fn source_req_next(struct source_req *a);
 struct resync_source {
 	uint32_t id;             /* MAP_NO_TARGET: this target is no source */
 	uint32_t complete_since; /* changes whenever the source returns; 0: the source has a gap */
-	uint64_t hi; /* its bound: nothing above this epoch was missed here; 0: unknown */
+	/* The source's bound: this target has missed nothing above this epoch there. 0: unknown. */
+	uint64_t hi;
 	uint32_t first_cont, cont_nr; /* in resync_pos.conts */
-	struct resync_progress {      /* in the present step */
+	struct resync_progress {      /* how far the present step has come */
 		bool done;
 		bool past_position; /* the copy has passed the stored position */
 		uint32_t cont_idx;
@@ -116,7 +118,8 @@ int co_fn each_own_cont(struct pass *p, int co_fn (*fn)(struct pass *p, struct c
 int co_fn each_prepared_cont(struct pass *p,
 			     int co_fn (*fn)(struct pass *p, struct cont_shard *cont,
 					     struct vos_cont *vos));
-/* Return how long to wait after a pass that ended with rc, when so many failed before it. */
+/* Return how long to wait after a pass that ended with rc, if failed_nr passes have failed before
+ * it. */
 uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 
 /* --- rebuild_phases.c --- */

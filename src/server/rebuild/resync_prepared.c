@@ -160,7 +160,8 @@ stale_oids(struct stale *s, const struct vos_dtx_info *info)
 	return 0;
 }
 
-/* An EC aggregation is an update whose participants are only parity members. */
+/* Returns true if the transaction is an EC aggregation: an update whose participants are only
+ * parity members. */
 static bool
 is_aggregation(const struct stale *s, const struct vos_dtx_info *info)
 {

@@ -22,7 +22,7 @@
 
 /* --- the table of sources --- */
 
-/* A source is another target that is up to date and has shards. */
+/* Returns true if `t` is a source: another target that is up to date and has shards. */
 static bool
 is_source(const struct pass *p, const struct map_target *t)
 {

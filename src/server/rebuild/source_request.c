@@ -129,7 +129,9 @@ source_req_grow(struct source_req *a)
 		return 0;
 	if (a->need > CATCH_BUF_MAX)
 		return -DER_NOMEM;
-	source_req_fini(a); /* free first, because waiting with memory in hand could deadlock */
+	/* Free the old buffer first, because waiting for the budget while holding a part of it
+	 * could deadlock. */
+	source_req_fini(a);
 	a->budget_bytes = byte_sem_get(&a->p->budget->bytes, a->need);
 	a->buf = mem_alloc(a->need);
 	a->size = a->buf != NULL ? a->need : 0;

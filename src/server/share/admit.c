@@ -1,4 +1,9 @@
-/* The beginning and the end of a client's request: who is put off, and who begins when. */
+/*
+ * Admits a client's request to a target, and accounts for it when it ends. In overload, a request
+ * can be put off, which means that the client is told to send it again later. An admitted request
+ * may have to wait for its job's rate limit, and then for its fair share of a turn of the event
+ * loop.
+ */
 #include <sys/param.h>
 
 #include <daos_errno.h>
@@ -15,12 +20,15 @@ enum {
 	ALONE_NR = 2,
 	SHARED_MS = 1000,
 	PACE_SLACK_NS = MS_NS, /* a shorter wait is not worth a timer */
-	BRIEF_NS = 50000000,   /* the network can delay a request as long */
+	/* A request that has waited less than this needs no probe of its caller, because the
+	 * network can delay a request as long. */
+	BRIEF_NS = 50000000,
 };
 
 /* --- turns of the event loop --- */
 
-/* Short turns cost some throughput, which is spent only on keeping users apart. */
+/* Return how many requests may begin in one turn of the event loop. Short turns cost some
+ * throughput, so they are used only while several users are active. */
 static uint32_t
 turn_length(const struct share_target *t)
 {
@@ -67,9 +75,10 @@ turn_await(struct share_target *t, uint64_t owner, uint64_t bytes)
 /* --- overload --- */
 
 /*
- * Dynamic thresholds (Choudhury and Hahne, 1998): a job may hold twice as many handlers as are
- * free, a user four times, and a pool eight times. Whoever holds the most is thus put off first,
- * and some handlers stay free for a newcomer.
+ * Decide whether the request may hold one more handler, or is put off. This uses dynamic thresholds
+ * (Choudhury and Hahne, 1998). A job may hold twice as many handlers as are free, a user four
+ * times, and a pool eight times. Whoever holds the most is thus put off first, and some handlers
+ * stay free for a newcomer.
  */
 static int
 room_check(const struct share_target *t, const struct share_account *job, const struct rpc_in *in,
@@ -184,7 +193,8 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 	return 0;
 }
 
-/* Others may have overtaken it, among them the successor of a program that was killed. */
+/* Other requests may have overtaken a change that has waited, among them those of the successor of
+ * a program that was killed. So after a long wait, this checks that the caller is still there. */
 bool co_fn
 share_change_is_wanted(const struct share_target *t, struct share_request *req,
 		       const struct rpc_in *in)

@@ -1,11 +1,13 @@
 /*
- * See buckets.h. A bucket counts what was taken and what time has granted. A request takes its cost
- * at once, and begins when all that was taken before it has been granted. So the targets need no
- * common queue to keep the order, and a request of any size gets its turn.
+ * Enforces the rate limits of users and jobs on one engine, with token buckets (buckets.h). A
+ * bucket counts what was taken and what time has granted. A request takes its cost at once, and
+ * begins when all that was taken before it has been granted. So the targets need no common queue to
+ * keep the order, and a request of any size gets its turn.
  *
  * A user's `mkdir` must not stand behind the backlog of that user's busy job, because others wait
- * for the kernel's locks that it holds. Modest requests therefore have a second lane, with half of
- * the rate. What they take is withheld from the first.
+ * for the kernel's locks that it holds. Each limit therefore has a second set of buckets, the
+ * second lane, with half of the rate. It is for modest requests, such as those of a caller with few
+ * others under way. What they take is withheld from the first lane.
  */
 #include "server/share/buckets.h"
 
@@ -26,14 +28,16 @@ enum {
 	/* A request that would wait between once and twice as long is put off. The client pauses
 	 * for at most this time, so the bucket does not fill meanwhile. */
 	QUEUE_MS = 4000,
-	NEW_MS = 2 * GRANT_USE_MS + 1000, /* until mounts have stored what they had delayed */
+	/* A new limit does not apply to urgent requests for this long, until mounts have stored
+	 * what they had delayed. */
+	NEW_MS = 2 * GRANT_USE_MS + 1000,
 	SMALL_TIMES = 4,
 	PRESSING_MS = 1000,
-	POLL_MS = 250, /* for a new rate, and for what others have given back */
+	POLL_MS = 250, /* a waiter looks so often for a new rate or for refunds */
 };
 
 struct bucket {
-	double rate; /* 0: any */
+	double rate; /* per second; 0: no limit */
 	double taken, granted;
 	double used; /* since the last report */
 };
@@ -41,7 +45,7 @@ struct bucket {
 struct share_limit {
 	uint64_t who, granted_ns, came_ns;
 	uint64_t last_bytes; /* of the last request in the first lane */
-	uint32_t version;    /* at which it came */
+	uint32_t version;    /* share_limits.version when this limit was added */
 	uint32_t waited;     /* as in Mgmt.Rate */
 	struct bucket buckets[RATE_UNIT_NR], ahead[RATE_UNIT_NR]; /* the two lanes */
 };
@@ -76,7 +80,8 @@ bucket_grant(struct bucket *b, double seconds)
 			 : b->taken;
 }
 
-/* The clocks of the xstreams lag a little behind each other. */
+/* Add to the buckets what the time since the last call grants. The clocks of the xstreams lag a
+ * little behind each other, so that time may be negative. */
 static void
 grant(struct share_limit *limit, uint64_t now_ns)
 {
@@ -173,7 +178,7 @@ share_limits_cover(struct share_limits *l, uint64_t who)
 	return found;
 }
 
-/* Nanoseconds, at the present rates. */
+/* Return the nanoseconds until the place's turn, at the present rates. */
 static double
 time_to(struct share_limit *limit, const struct place *place)
 {
@@ -226,7 +231,8 @@ place_take_locked(struct share_limit *limit, struct place *place, const struct s
 	return true;
 }
 
-/* False: its turn would come after most_ns. place->version stays 0 if no limit applies. */
+/* Take a place in the limit's buckets. Returns false if its turn would come after most_ns.
+ * place->version stays 0 if no limit applies. */
 static bool
 place_take(struct share_limits *l, struct place *place, const struct share_request *req,
 	   bool delayed, uint64_t most_ns)
@@ -245,7 +251,7 @@ place_take(struct share_limits *l, struct place *place, const struct share_reque
 	return soon;
 }
 
-/* False: its turn has not come in time. */
+/* Wait for the place's turn. Returns false if that has not come by until_ns. */
 static bool co_fn
 place_await(struct share_limits *l, const struct place *place, uint64_t until_ns)
 {
@@ -269,7 +275,8 @@ place_await(struct share_limits *l, const struct place *place, uint64_t until_ns
 	}
 }
 
-/* A request passes the limit of its job, and then that of its user. 0: it has no such subject. */
+/* A request passes the limit of its job in step 0, and that of its user in step 1. Return that job
+ * or user, or 0 if the request has none. */
 static uint64_t
 subject_of(uint64_t who, uint32_t step)
 {
@@ -295,7 +302,8 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 			return -DER_NOMEM;
 		req->debt->until_ns = until_ns;
 	}
-	/* At random, or those who were just served would always get the free places. */
+	/* The accepted wait is random, because otherwise those who were just served would always
+	 * get the free places. */
 	if (!pressing)
 		queue_ns += env_rand_below(xs_env(co_xs()), queue_ns + 1);
 	else /* its debt must not shut ordinary requests out */
@@ -334,7 +342,8 @@ void
 share_limits_settle(struct share_limits *l, const struct share_request *req, uint64_t who,
 		    uint64_t bytes)
 {
-	/* Otherwise the attempts at a failed target would use up the limit. */
+	/* A request that has to be repeated is not charged. Otherwise the attempts at a failed
+	 * target would use up the limit. */
 	bool served = op_result_of(req->status) != OP_REPEATED;
 
 	pthread_mutex_lock(&l->lock);

@@ -1,4 +1,7 @@
-/* How the jobs share one target: see README.md. Everything runs on the target's xstream. */
+/*
+ * Admits the clients' requests to one target, in fair order of their pools, users and jobs, and
+ * within their rate limits (README.md). Everything runs on the target's xstream.
+ */
 #ifndef SERVER_SHARE_H
 #define SERVER_SHARE_H
 
@@ -9,18 +12,21 @@
 #include "runtime/fair.h"
 
 enum {
-	/* Ordinary requests at a time. The endpoint's other handlers are for the awaited ones. */
+	/* The most ordinary requests at a time. The endpoint's other handlers are for
+	 * SHARE_AWAITED. */
 	SHARE_REQUESTS_MAX = 3072,
+	/* How many requests begin in one turn of the event loop, for each busy user. */
 	SHARE_TURN_NR =
 	    4, /* requests that begin in one turn of the event loop, for each busy user */
 };
 
 enum share_urgency {
 	SHARE_ORDINARY,
-	/* A mount has acknowledged these, and a recall may wait for them. */
-	SHARE_DELAYED,   /* a new limit lets it pass */
-	SHARE_PRESSING,  /* likewise, and no limit delays it for long */
-	SHARE_IMMEDIATE, /* likewise, and a limit only charges it */
+	/* The next three are changes that a mount has already acknowledged, so a recall may wait
+	 * for them. */
+	SHARE_DELAYED,   /* a limit that is new does not delay it */
+	SHARE_PRESSING,  /* in addition, no limit delays it for long */
+	SHARE_IMMEDIATE, /* in addition, a limit only charges it */
 	SHARE_AWAITED,   /* others wait for it: it begins at once, and is not counted */
 };
 
@@ -30,48 +36,55 @@ struct share_target {
 	struct htable sources, accounts;
 	struct list sources_by_age; /* by the period of their last request */
 	uint32_t held_nr;           /* ordinary requests under way */
-	uint64_t put_off_nr;
-	/* Changes that are spaced out because of a backlog. */
+	uint64_t put_off_nr;        /* requests whose clients were told to try again */
+	/* The changes that are slowed down because background work lags
+	 * (server/engine/backlog.h). */
 	struct fair_mutex pace;
-	uint64_t pace_ns; /* when the next one may begin */
+	uint64_t pace_ns; /* when the next of them may begin */
 	uint64_t paced_nr;
-	/* Turns of the event loop. */
+	/* The requests that wait for a turn of the event loop. */
 	struct fair_queue waiters;
 	uint64_t last_owner;
-	uint64_t jobs_until_ns, users_until_ns; /* until then several count as busy */
-	uint32_t begun_nr;                      /* in this turn; not 0: the hook is added */
+	/* Until then, several jobs or users count as busy. */
+	uint64_t jobs_until_ns, users_until_ns;
+	uint32_t begun_nr; /* requests begun in this turn; if not 0, turn_end is registered */
 	struct xs_hook turn_end;
 };
 
-/* It starts as all zero. */
+/* One request. Initialize it with zeros, and set the fields from `bytes` to gap_ns before
+ * share_enter(). */
 struct share_request {
-	uint64_t bytes;       /* before share_enter(): at most so many of the program's will move */
-	const char *caller;   /* likewise: obj_caller.name if `who` is that user, or NULL */
-	const char *job_name; /* likewise: obj_caller.job_name, or NULL */
-	uint64_t who;         /* likewise */
-	bool changes;         /* likewise: it does not only read */
-	uint32_t gap_ns;      /* likewise: the time until the next request with a gap may begin */
-	uint64_t moved_bytes; /* before share_leave(), like status */
+	uint64_t bytes;       /* the most bytes of the program's data that it will transfer */
+	const char *caller;   /* obj_caller.name if `who` is that user, or NULL */
+	const char *job_name; /* obj_caller.job_name, or NULL */
+	uint64_t who;         /* its user and job, as in cap_who() */
+	bool changes;         /* it changes data */
+	uint32_t gap_ns;      /* how long the next request with a gap_ns must wait after it */
+	uint64_t moved_bytes; /* set this and `status` before share_leave() */
 	int status;
-	uint8_t charged, ahead; /* a bit for each limit; for those at which it has overtaken */
-	bool modest;            /* it may overtake; the caller of share_enter() can say so too */
-	struct share_source *source; /* not NULL: share_leave() is due, whatever the result was */
+	/* Masks of the limits that it was charged to, and of those at which it has overtaken other
+	 * requests. */
+	uint8_t charged, ahead;
+	/* Its caller has few requests in flight, so it may overtake. The caller of share_enter()
+	 * may set this too. */
+	bool modest;
+	struct share_source *source; /* if not NULL, call share_leave(), whatever the result */
 	uint64_t begin_ns;
-	struct share_debt *debt; /* not NULL: share_limits_repay() is due before the reply */
+	struct share_debt *debt; /* if not NULL, call share_limits_repay() before replying */
 	uint64_t alive_ns;       /* when its client last answered a ping; 0: none was sent */
 };
 
 void share_target_init(struct share_target *t, struct xs *xs);
 void share_target_fini(struct share_target *t);
-/* Makes the job the owner of this coroutine, and waits until its request may begin. who: cap_who().
- * Any error tells the client to come again. */
+/* Make this coroutine work for the request's job, and wait until the request may begin. `who` is
+ * its cap_who(). After any error, tell the client to try again. */
 int co_fn share_enter(struct share_target *t, struct share_request *req, const struct rpc_in *in,
 		      const uuid_t pool, const uuid_t cont, uint64_t who,
 		      enum share_urgency urgency);
 void share_leave(struct share_target *t, const struct share_request *req);
 
-/* Does the caller still want a change that has waited? Ask before it gets its epoch. If not, it
- * must be put off (invariant 9). */
+/* Tell whether the client still wants a change that has waited. Ask before the change gets its
+ * epoch. If the result is false, tell the client to try again (README.md, invariant 9). */
 bool co_fn share_change_is_wanted(const struct share_target *t, struct share_request *req,
 				  const struct rpc_in *in);
 

@@ -1,4 +1,7 @@
-/* See sources.h. No timer removes a source: a new one clears away those that have gone quiet. */
+/*
+ * A target's table of the sources of its requests (sources.h). No timer removes a source. Adding
+ * one removes those that have been idle for a whole period.
+ */
 #include "server/share/sources.h"
 
 #include <stdlib.h>
@@ -25,7 +28,7 @@ accounts_put(struct share_target *t, struct share_account *a)
 	}
 }
 
-/* Returns that of the job. */
+/* Get references to the accounts of an owner's pool, user and job, and return the job's. */
 static struct share_account *
 accounts_get(struct share_target *t, uint64_t owner)
 {

@@ -1,4 +1,7 @@
-/* Where a target's requests come from, and what each source has asked for lately. */
+/*
+ * Counts a target's recent requests by their source, for `dmg system top`. A source is one job on
+ * one client node in one container.
+ */
 #ifndef SERVER_SHARE_SOURCES_H
 #define SERVER_SHARE_SOURCES_H
 
@@ -10,13 +13,15 @@
 #include "server/share/share.h"
 
 enum {
-	SOURCE_PERIOD_SHIFT = 31, /* of nanoseconds: about 2 s */
-	SOURCE_NODES_MAX = 10240, /* with so many sources, new ones do not tell nodes apart */
-	SOURCE_MAX = 10752,       /* with so many, a new one replaces the oldest that is idle */
+	SOURCE_PERIOD_SHIFT = 31, /* a period of counting is 2^31 ns, about 2 s */
+	/* From this many sources on, a new one stands for all nodes of its job. */
+	SOURCE_NODES_MAX = 10240,
+	SOURCE_MAX = 10752, /* from this many on, a new one replaces the oldest idle one */
 	SOURCE_NODE_LEN = 43,
 };
 
-/* A pool, a user in it, or a job of that user. It exists while it has sources. */
+/* The requests under way of a pool, of a user in it, or of a job of that user. It exists while it
+ * has sources. */
 struct share_account {
 	struct hnode node;
 	struct share_account *parent;
@@ -30,17 +35,17 @@ struct share_counts {
 
 /* The requests of one job from one node to one container. */
 struct share_source {
-	struct hnode node; /* the hash of those stands for them */
+	struct hnode node; /* source_hash() is its only key */
 	struct list age;
 	struct share_account *job;
 	char *job_name; /* NULL unless a request has stated it */
 	uint64_t who, owner;
 	uint32_t held_nr, period;
-	struct share_counts now, before; /* in that period, and in the one before it */
-	uint32_t limits_version;         /* at which `limited` was found */
+	struct share_counts now, before; /* in `period`, and in the period before it */
+	uint32_t limits_version; /* the version of the limits for which `limited` is valid */
 	bool limited;
 	uuid_t pool, cont;
-	char host[SOURCE_NODE_LEN];   /* empty: several */
+	char host[SOURCE_NODE_LEN];   /* empty: several nodes */
 	char caller[CALLER_NAME_LEN]; /* a name that the management service may not know */
 };
 

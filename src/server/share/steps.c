@@ -1,8 +1,9 @@
 /*
- * See steps.h. A step can take a thousand times as long as a client's request, and a client with
- * one request at a time is absent whenever a step ends. Taking turns would thus starve it. So the
- * event loop measures how long each class runs, and while clients are present, the next step of a
- * class waits until that time is no more than its share. Waits for drives and peers cost nothing.
+ * Paces background work by its processor time (steps.h). A step can take a thousand times as long
+ * as a client's request, and a client with one request at a time is never waiting at the moment
+ * when a step ends. Simply taking turns would thus starve that client. So the event loop measures
+ * how long each class runs, and while clients are present, the next step of a class waits until
+ * that time is no more than its share. Waits for drives and peers cost nothing.
  */
 #include "server/share/steps.h"
 
@@ -11,9 +12,10 @@
 #include "runtime/xs.h"
 
 enum {
-	PRESENT_NS = 10000000, /* for so long after a request, another one is expected */
+	PRESENT_NS = 10000000, /* clients count as active for this long after a request */
 	SLACK_NS = 200000,     /* a shorter wait is not worth a timer */
-	SENT_BYTES_PER_NS = 2, /* the transport copies outside of any coroutine */
+	/* The assumed speed of the transport, whose copying no coroutine is charged for. */
+	SENT_BYTES_PER_NS = 2,
 	WINDOW_FIRST = 1 << 20,
 	COPY_SLOW_NS = 2000000000,
 	WAIT_MAX_NS = 2000000000,

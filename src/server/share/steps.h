@@ -1,4 +1,8 @@
-/* The steps of rebuilds, aggregation and scrubbing on one target: see README.md. */
+/*
+ * Paces the background work of one target: rebuilds, aggregation and scrubbing. That work proceeds
+ * in steps. While clients are active, each class of it may use only its share of the processor
+ * (README.md, "Background classes").
+ */
 #ifndef SERVER_SHARE_STEPS_H
 #define SERVER_SHARE_STEPS_H
 
@@ -10,16 +14,20 @@ struct share_steps {
 	_Atomic uint32_t rebuild_pct; /* any thread may set it */
 	struct share_class {
 		struct co_mutex next;
-		uint64_t sent_ns;    /* the processor time that its transfers have cost */
-		uint64_t charged_ns; /* of that and fair_run_ns(), what due_ns accounts for */
-		uint64_t due_ns;     /* when its next step may begin beside clients */
+		uint64_t sent_ns; /* the estimated processor time of its transfers */
+		/* How much of sent_ns and fair_run_ns() is included in due_ns. */
+		uint64_t charged_ns;
+		uint64_t due_ns; /* when its next step may begin while clients are active */
 	} classes[FAIR_CLASS_NR];
+	/* Limits how much a rebuild copies at a time. */
 	struct share_window {
 		struct co_mutex next;
 		struct co_waitq ended;
-		uint64_t size, cost; /* allowed, and under way */
+		uint64_t size, cost; /* the cost that is allowed, and that is under way */
 		uint64_t ended_ns, halved_ns;
-	} answers, stripes; /* an answer of a source can name many stripes to compute */
+		/* One window for the replies of sources, and one for computing stripes, of which a
+		 * reply can name many. */
+	} answers, stripes;
 };
 
 struct share_copy {
@@ -31,7 +39,7 @@ void share_steps_init(struct share_steps *s, struct xs *xs);
 /* Charge this coroutine's work to the rebuild, with the share that is set. */
 void share_work_as_rebuild(const struct share_steps *s);
 
-/* The following do nothing unless this coroutine works for a background class. */
+/* The following functions do nothing unless this coroutine works for a background class. */
 
 /* Waits for the class's turn at the processor. The caller holds nothing that clients need. */
 void co_fn share_step(struct share_steps *s);

@@ -1,5 +1,6 @@
 /*
- * Interfaces that share a subnet: see subnet.h.
+ * Detects interfaces that share a subnet without the settings for that, and advises commands
+ * (subnet.h).
  *
  * Linux answers ARP for any of its addresses on every interface, and routes by the destination
  * alone. One link then carries everything, and RDMA connections reach the wrong adapter. Binding
@@ -115,7 +116,8 @@ route_interface(const union ip_addr *from, const union ip_addr *to)
 	return 0;
 }
 
-/* Looks up the route to a nearby address of the subnet that is not one of this machine. */
+/* Tell whether traffic from this address leaves by another interface. It looks up the route to a
+ * nearby address of the subnet that is not this machine's. */
 static bool
 leaves_elsewhere(const struct ifaddrs *ifa, const union ip_addr *own)
 {

@@ -1,4 +1,7 @@
-/* Interfaces that share a subnet, for which the defaults of Linux are wrong. */
+/*
+ * Detects network interfaces that share a subnet without the kernel settings for that. By default,
+ * Linux then sends their traffic over the wrong link.
+ */
 #ifndef SERVER_TOPO_SUBNET_H
 #define SERVER_TOPO_SUBNET_H
 
@@ -8,7 +11,8 @@
 
 enum { SUBNET_ADVICE_LEN = 400, SUBNET_TEXT_LEN = INET6_ADDRSTRLEN + 4 };
 
-/* Gives the address that an engine would use, and its subnet as in "10.0.0.0/24"; or "". */
+/* Get the address that an engine would use on the interface, and its subnet as in "10.0.0.0/24".
+ * Both are "" if there is none. */
 void subnet_of(const char *interface, char address[INET6_ADDRSTRLEN], char subnet[SUBNET_TEXT_LEN]);
 bool subnet_contains(const struct ifaddrs *ifa, const union ip_addr *addr);
 /* Tells whether traffic for the interface's address may take another interface of this machine.

@@ -45,7 +45,8 @@ topo_destroy(struct topo *topo)
 	free(topo);
 }
 
-/* A node of memory alone, such as HBM, shares the CPUs of an earlier one and is left out. */
+/* Return the next NUMA node with CPUs of its own. A node with only memory, such as HBM, shares the
+ * CPUs of an earlier one and is skipped. */
 static hwloc_obj_t
 node_next(const struct topo *topo, hwloc_obj_t node)
 {
@@ -111,7 +112,8 @@ topo_same_socket(const struct topo *topo, uint32_t node, uint32_t other)
 	return socket_of(topo, node) == socket_of(topo, other);
 }
 
-/* Returns name: the first port below a bond, VLAN or bridge, or else the interface itself. */
+/* Write the first port below a bond, VLAN or bridge to `name`, or else the interface itself.
+ * Returns name. */
 static const char *
 lowest_interface(const char *interface, char name[IF_NAMESIZE])
 {

@@ -1,4 +1,7 @@
-/* What the machine has, for people and for dmg: see topo.h. */
+/*
+ * The commands that show this machine's network interfaces and NUMA nodes (topo.h). The scan tries
+ * each provider on each interface, and gives the result as text and as JSON for dmg.
+ */
 #include <errno.h>
 #include <glob.h>
 #include <net/if.h>
@@ -16,7 +19,7 @@
 #include "server/topo/subnet.h"
 #include "server/topo/topo.h"
 
-/* Fastest first. */
+/* The providers that a scan tries, the fastest first. */
 static const char *const providers[] = {"ofi+cxi", "ofi+verbs;ofi_rxm", "ofi+tcp"};
 
 static int
@@ -61,7 +64,8 @@ interface_has_device(const char *name)
 	return found;
 }
 
-/* In Mb/s, or 0. TUN and TAP devices and the bridges of containers all claim 10 Gb/s. */
+/* Return the interface's speed in Mb/s, or 0 if it is not known. TUN and TAP devices and the
+ * bridges of containers all claim 10 Gb/s, so they get 0. */
 static int
 interface_speed(const char *name)
 {
@@ -73,7 +77,7 @@ interface_speed(const char *name)
 	return speed > 0 ? speed : 0;
 }
 
-/* Those that are up, with an IP address, without loopback. */
+/* List the interfaces that are up and have an IP address, except the loopback. */
 static json_t *
 interfaces_list(void)
 {
@@ -139,7 +143,8 @@ sockets_json(const struct topo *topo)
 	return sockets;
 }
 
-/* Adds the interfaces on which it works. adapter: try only those with an RDMA adapter. */
+/* Add the interfaces on which the provider works to `found`, and return whether there are any. With
+ * `adapter`, only those with an RDMA adapter are tried. */
 static bool
 provider_scan(const struct topo *topo, const char *provider, int priority, bool adapter,
 	      json_t *found)

@@ -1,4 +1,7 @@
-/* usage: the counters of containers and project directories. `verify` checks them by a count. */
+/*
+ * The command `usage`, which prints the stored counters of bytes and files for each container and
+ * project directory. The command `verify` checks those counters by counting.
+ */
 #include <inttypes.h>
 
 #include "server/vos_dump/dump.h"

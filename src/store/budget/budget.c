@@ -1,7 +1,11 @@
-/* The accounts of a budget. Heaps evict in heap_page.c, and block caches in space/data.c. */
+/*
+ * Keeps the totals of a memory budget (budget.h), and divides the block caches' part among them.
+ * Eviction happens elsewhere: in heap/heap_page.c for heaps, and in space/data.c for block caches.
+ */
 #include "store/budget/budget.h"
 
-enum { CACHES_SHARE = 4 }; /* the block caches divide one part in so many */
+/* The block caches together get 1/CACHES_SHARE of the budget. */
+enum { CACHES_SHARE = 4 };
 
 void
 budget_init(struct budget *b, uint64_t max_bytes)

@@ -1,6 +1,7 @@
 /*
  * Encryption at rest. A site's master key opens an engine's key ring, which has a random key for
- * each pool and one for the engine's own files. A directory over the ring encrypts the devices.
+ * each pool and one for the engine's own files. dev_dir_crypt() wraps a directory, and encrypts its
+ * files with the keys of the ring.
  *
  * A function with an err parameter puts one line for people there when it fails. The line never
  * contains a key. -DER_BAD_CERT means that a key is missing, malformed or wrong.
@@ -36,7 +37,7 @@ key_source_is_set(struct key_source source)
 	return source.file != NULL || source.command != NULL;
 }
 
-/* The first key encrypts. The others only open what was encrypted earlier. */
+/* The first key encrypts. The others only decrypt what was encrypted before a change of keys. */
 struct master_keys {
 	struct master_key {
 		uint8_t bytes[CRYPT_KEY_BYTES];
@@ -45,8 +46,8 @@ struct master_keys {
 	uint32_t nr;
 };
 
-/* Load the master keys. There are no keys if the source is not set. Otherwise the process gives up
- * core dumps. Blocks for up to 30 s while a command runs. */
+/* Load the master keys. There are no keys if the source is not set. Otherwise this disables the
+ * process's core dumps. Blocks for up to 30 s while a command runs. */
 int master_keys_load(struct key_source source, struct master_keys *ret_keys,
 		     char err[CRYPT_ERR_LEN]);
 /* Parse one key from each line, in hexadecimal or base64. origin names the text in err. */
@@ -54,8 +55,9 @@ int master_keys_parse(const char *text, size_t len, const char *origin,
 		      struct master_keys *ret_keys, char err[CRYPT_ERR_LEN]);
 void master_keys_fini(struct master_keys *keys);
 
-/* --- bytes under a master key (envelope.c) --- */
+/* --- envelopes: bytes that are encrypted with a master key (envelope.c) --- */
 
+/* Return the size of an envelope whose content has this length. */
 size_t envelope_bytes(size_t content_len);
 bool is_envelope(const void *buf, size_t len);
 /* Encrypt and authenticate content into out, which needs envelope_bytes(len) bytes. */
@@ -70,13 +72,13 @@ int envelope_open(const struct master_keys *keys, const void *buf, size_t len, v
 
 /* --- the key ring of an engine (keyring.c) --- */
 
-/* One xstream loads and changes it, one call at a time. Any thread may use its keys. */
+/* One xstream loads and changes a key ring, one call at a time. Any thread may use its keys. */
 struct keyring;
 
 /* Create an empty ring, which has no key at all. The master keys are copied. */
 int keyring_create(const struct master_keys *keys, struct keyring **ret_ring);
 void keyring_destroy(struct keyring *ring); /* NULL is fine */
-/* For tests: give it an engine's key that is stored nowhere. */
+/* For tests: give the ring a random engine key, which is stored nowhere. */
 void keyring_generate(struct keyring *ring, const struct env *env);
 
 /*
@@ -86,7 +88,7 @@ void keyring_generate(struct keyring *ring, const struct env *env);
  */
 int co_fn keyring_open(struct keyring *ring, struct xs *xs, struct dev_dir *dir,
 		       char err[CRYPT_ERR_LEN]);
-/* Return the master key under which it is stored. */
+/* Return the id of the master key that encrypts the stored ring. */
 uint32_t keyring_key_id(const struct keyring *ring);
 
 bool keyring_has(struct keyring *ring, const uuid_t pool);
@@ -99,8 +101,9 @@ int co_fn keyring_prune(struct keyring *ring, struct dev_dir *dir,
 /* Remove the ring's file if nothing needs its keys, so that the tier is empty again. */
 void co_fn keyring_erase_if_unused(struct keyring *ring);
 
-/* Would keyring_open() accept the metadata tier at this path? Without keys: is the tier plain?
- * Changes nothing, and works while an engine runs. Not from inside a coroutine. */
+/* Check that keyring_open() would accept the metadata tier at this path. If there are no master
+ * keys, check that the tier is not encrypted. This changes nothing, and works while an engine runs.
+ * Do not call it in a coroutine. */
 int keyring_check(const char *path, const struct master_keys *keys, char err[CRYPT_ERR_LEN]);
 
 /* --- encrypted devices (crypt_dev.c) --- */
@@ -111,12 +114,13 @@ int keyring_check(const char *path, const struct master_keys *keys, char err[CRY
  * the ring gives -DER_BAD_CERT.
  */
 int dev_dir_crypt(struct dev_dir *lower, struct keyring *ring, struct dev_dir **ret_dir);
-/* Encrypt whole blocks in place, as such a directory would store them in a file of this name. */
+/* Encrypt whole blocks in place, as the encrypting directory dir would store them in a file of this
+ * name. */
 int dev_dir_encrypt(struct dev_dir *dir, const char *name, void *buf, size_t len);
 /*
- * Unlock a directory for a tool. If *dir has a key ring, load the master keys and replace *dir by a
- * directory that decrypts it, and that closes it in the end. The ring is only read. Plain storage
- * stays as it is. Do not call it in a coroutine.
+ * Open encrypted storage for an offline tool. If *dir has a key ring, load the master keys and
+ * replace *dir by a decrypting directory. Closing that also closes the original one. The ring is
+ * only read. If the storage is not encrypted, *dir stays as it is. Do not call this in a coroutine.
  */
 int dev_dir_unlock(struct dev_dir **dir, struct key_source source, char err[CRYPT_ERR_LEN]);
 

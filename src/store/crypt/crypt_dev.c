@@ -1,12 +1,12 @@
 /*
- * A directory whose devices are encrypted with AES-XTS, block by block (crypt_format.h).
+ * Wraps a dev_dir, so that its devices are encrypted with AES-XTS, block by block (crypt_format.h).
  *
  * XTS encrypts each 16 bytes of a block by themselves. A write that is torn at a sector therefore
  * reads as it would on a plain device, with each sector old or new. That also holds where the old
  * sector was never written, because zeros are recognized for each sector and not for each block.
  *
- * A read decrypts in the caller's buffer. A write needs a second buffer, because the caller's
- * stays in use. Where the lower device is memory, the cipher reads and writes that memory.
+ * A read decrypts in the caller's buffer. A write needs a second buffer, because the caller's stays
+ * in use. Where the lower device is memory, the cipher reads and writes that memory.
  */
 #define LOG_FACILITY "crypt"
 #include <endian.h>
@@ -24,7 +24,7 @@
 struct crypt_dev {
 	struct dev dev;
 	struct dev *lower;
-	uint8_t *map; /* that of lower, while it may be used */
+	uint8_t *map; /* the memory of the lower device, or NULL if it may not be used */
 	EVP_CIPHER_CTX *encrypt, *decrypt;
 };
 
@@ -32,7 +32,7 @@ struct crypt_dir {
 	struct dev_dir dir;
 	struct dev_dir *lower;
 	struct keyring *ring;
-	bool owns; /* lower and ring */
+	bool owns; /* closing this also closes lower and destroys ring */
 };
 
 /* --- blocks --- */
@@ -47,7 +47,7 @@ block_cipher(EVP_CIPHER_CTX *ctx, uint64_t off, const uint8_t *in, uint8_t *out)
 	       EVP_CipherUpdate(ctx, out, &n, in, DEV_BLOCK) == 1;
 }
 
-/* A bit for each sector that is all zeros. */
+/* Return a mask with a bit for each sector of the block that is all zeros. */
 static uint32_t
 blank_sectors(const uint8_t *block)
 {
@@ -177,7 +177,7 @@ to_dir(struct dev_dir *dir)
 	return container_of(dir, struct crypt_dir, dir);
 }
 
-/* A device with its keys, but without its lower device. */
+/* Create a device with the key of that name, but without its lower device. */
 static int
 crypt_dev_create(struct dev_dir *dir, const char *name, struct crypt_dev **ret_dev)
 {
@@ -204,7 +204,8 @@ crypt_dev_create(struct dev_dir *dir, const char *name, struct crypt_dev **ret_d
 	return rc;
 }
 
-/* A crash may tear a store to memory at any byte. Only logs and bulk data allow for that. */
+/* Return whether the cipher may write this file's memory directly. A crash may tear a store to
+ * memory at any byte. Only logs and bulk data allow for that. */
 static bool
 may_use_map(const char *name)
 {
@@ -269,7 +270,8 @@ dir_unlink(struct dev_dir *dir, const char *name)
 	return to_dir(dir)->lower->ops->unlink(to_dir(dir)->lower, name);
 }
 
-/* A name that has another key would make the file unreadable. */
+/* A file's key follows from its name. A rename to a name with another key is refused, because it
+ * would make the file unreadable. */
 static int co_fn
 dir_rename(struct dev_dir *dir, const char *from, const char *to)
 {

@@ -1,4 +1,4 @@
-/* What the files of store/crypt share. */
+/* Error reporting and key derivation, which the files of store/crypt share. */
 #ifndef STORE_CRYPT_INTERNAL_H
 #define STORE_CRYPT_INTERNAL_H
 

@@ -1,4 +1,7 @@
-/* Key derivation, and bytes under a master key. crypt_format.h describes both. */
+/*
+ * Derives keys with HKDF, and seals and opens envelopes. An envelope is data that is encrypted and
+ * authenticated with a master key. crypt_format.h describes the bytes.
+ */
 #include <assert.h>
 #include <limits.h>
 #include <openssl/core_names.h>
@@ -33,7 +36,8 @@ crypt_derive(const uint8_t key[CRYPT_KEY_BYTES], const uint8_t *salt, const char
 	return ok ? 0 : -DER_NOMEM;
 }
 
-/* Encrypting sets the tag. Decrypting gives -DER_BAD_CERT if the tag does not match. */
+/* Encrypt or decrypt an envelope's content. Encrypting sets the tag. Decrypting gives -DER_BAD_CERT
+ * if the tag does not match. */
 static int
 gcm(const struct master_key *key, bool encrypt, const uint8_t *head, const void *in, size_t len,
     uint8_t *out, uint8_t *tag)

@@ -1,5 +1,7 @@
 /*
- * The key ring of an engine: the file engine.keys (crypt_format.h), and its keys in memory.
+ * Loads and stores an engine's key ring, which has the key of the engine's own files and one key
+ * for each pool. The file engine.keys (crypt_format.h) has two slots, each with a copy of the ring
+ * that is encrypted with the master key.
  *
  * Every change overwrites both slots whole, one after the other, beginning with a slot that may be
  * damaged. A crash thus leaves one slot that opens, and a key that was removed is in neither.
@@ -34,9 +36,12 @@ struct keyring {
 	struct xs *xs;
 	struct dev_dir *dir;
 	uint64_t seq;
-	uint32_t first_slot;  /* to be written first, because the other is known to be whole */
-	bool stale;           /* a slot differs from memory, or is under an earlier master key */
-	pthread_mutex_t lock; /* of what follows, for changes and for other threads */
+	/* The slot that is written first, because the other is known to be whole. */
+	uint32_t first_slot;
+	bool stale; /* a slot differs from memory, or is under an earlier master key */
+	/* Guards the fields below. The engine's thread takes it only to change them, and other
+	 * threads to read them. */
+	pthread_mutex_t lock;
 	bool has_key;
 	uint8_t key[CRYPT_KEY_BYTES];
 	uint32_t pool_nr;
@@ -226,7 +231,7 @@ struct slot {
 	uint64_t seq;
 };
 
-/* The ring takes the slot's keys if they are newer than its own. */
+/* Read and decrypt one slot. The ring takes its keys if they are newer than its own. */
 static struct slot co_fn
 slot_load(struct keyring *ring, struct dev *dev, uint32_t idx, struct slot_buf *buf)
 {
@@ -287,7 +292,7 @@ unopened(const struct keyring *ring, const struct slot slots[SLOT_NR], char err[
 			  s->rc == -DER_CSUM ? "the file is damaged" : err_text(s->rc));
 }
 
-/* -DER_NONEXIST: the directory has no ring. */
+/* Load the ring from the newer of its slots. -DER_NONEXIST: the directory has no ring. */
 static int co_fn
 load(struct keyring *ring, char err[CRYPT_ERR_LEN])
 {
@@ -325,7 +330,8 @@ is_ring_file(const char *name, uint64_t size, void *arg)
 	return strcmp(name, KEYRING_FILE) == 0;
 }
 
-/* 1: the ring is loaded; 0: there is none, and the storage is right without one. */
+/* Returns 1 if the ring is loaded, and 0 if there is none and the storage needs none. Storage that
+ * has an engine's files but no ring is refused if a master key is given. */
 static int co_fn
 load_or_refuse(struct keyring *ring, char err[CRYPT_ERR_LEN])
 {

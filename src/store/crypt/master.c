@@ -1,4 +1,7 @@
-/* Master keys: reading them from a file or from the output of a command. */
+/*
+ * Reads the master keys, from a file or from the output of a command. They encrypt an engine's key
+ * ring (keyring.c). The text has one key of 256 bits on each line, in hexadecimal or base64.
+ */
 #include <ctype.h>
 #include <endian.h>
 #include <errno.h>
@@ -33,7 +36,7 @@ enum {
 #define COMMAND "encryption_key_command" /* its text may hold a secret */
 
 struct text {
-	char bytes[TEXT_MAX + 1]; /* one more shows that it is too long */
+	char bytes[TEXT_MAX + 1]; /* one more byte shows that the text is too long */
 	size_t len;
 };
 
@@ -140,7 +143,8 @@ master_keys_fini(struct master_keys *keys)
 
 /* --- sources --- */
 
-/* Reads what is there now. 0: the end, or the text is full; -1: errno says why. */
+/* Read what the descriptor has now. Returns 0 at its end or when the text is full, and -1 with
+ * errno otherwise. */
 static int
 text_read(int fd, struct text *text)
 {
@@ -151,7 +155,8 @@ text_read(int fd, struct text *text)
 	return (int)n;
 }
 
-/* A shortage says nothing about the key. */
+/* Turn an errno into a status. A lack of memory or descriptors says nothing about the key, so it
+ * gets another code. */
 static int
 status_of(int cause)
 {
@@ -197,7 +202,8 @@ file_read(const char *path, struct text *text, char err[CRYPT_ERR_LEN])
 	return 0;
 }
 
-/* The command's error messages are dropped, because they may quote a key. Returns an errno. */
+/* Start the command with its output going to out_fd. Its error messages are dropped, because they
+ * may quote a key. Returns an errno. */
 static int
 command_spawn(const char *command, int out_fd, pid_t *ret_pid)
 {
@@ -227,8 +233,9 @@ command_spawn(const char *command, int out_fd, pid_t *ret_pid)
 	return rc;
 }
 
-/* The command's end counts, not that of its output, which a daemon may inherit. False: it was
- * killed, because it took too long or printed too much. */
+/* Collect the command's output until it ends. This does not wait for the end of the output, which a
+ * daemon may inherit. Returns false if the command was killed, because it took too long or printed
+ * too much. */
 static bool
 command_wait(pid_t pid, int fd, struct text *text, int *ret_status)
 {
@@ -264,7 +271,7 @@ command_read(const char *command, struct text *text, char err[CRYPT_ERR_LEN])
 		return crypt_fail(err, status_of(rc), "cannot run " COMMAND ": %s", strerror(rc));
 	if (!command_wait(pid, fd, text, &status))
 		return text->len > TEXT_MAX
-			   ? 0 /* the parser refuses it */
+			   ? 0 /* the parser refuses so long a text */
 			   : crypt_fail(err, -DER_BAD_CERT,
 					COMMAND " did not end within %d s; check the key service",
 					COMMAND_S);

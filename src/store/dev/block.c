@@ -1,5 +1,5 @@
 /*
- * A dev_dir on a block device: see block.h.
+ * Stores the files of a dev_dir on a raw block device, without a file system (block.h).
  *
  * A label at the start of the device names the files and their extents. Extents are added or cut
  * only at a file's end, so I/O needs no lock: it is I/O on the whole device at a translated offset.
@@ -40,7 +40,7 @@ struct block_dir {
 	int fd;
 	bool read_only;
 	struct discards *discards;
-	pthread_mutex_t lock; /* of the label */
+	pthread_mutex_t lock; /* guards the label */
 	struct block_label label;
 	char path[];
 };
@@ -61,7 +61,7 @@ to_block(struct dev *dev)
 	return container_of(dev, struct block_dev, dev);
 }
 
-/* Where a byte of the file is on the device. *len shrinks to what is contiguous there. */
+/* Return where a byte of the file is on the device. *len shrinks to what is contiguous there. */
 static uint64_t
 translate(const struct block_dev *b, uint64_t off, uint64_t *len)
 {
@@ -279,7 +279,8 @@ take_out(struct block_label *label, const char *name)
 	return f != NULL ? block_label_remove(label, f) : (struct block_file){.extents = NULL};
 }
 
-/* to NULL: remove the file. If the label cannot be written, no space becomes free. */
+/* Rename a file, or remove it if `to` is NULL. *ret_gone is the file whose space has become free.
+ * If the label cannot be written, nothing changes. */
 static int
 rename_locked(struct block_dir *d, const char *from, const char *to, struct block_file *ret_gone)
 {
@@ -397,7 +398,8 @@ dir_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
 	return 0;
 }
 
-/* The read takes no lock, because it may hang. One copy of the label is valid at all times. */
+/* Check that the device still has its label. The read takes no lock, because it may hang. One copy
+ * of the label is valid at all times. */
 static int
 dir_verify(struct dev_dir *dir, dev_lost_fn *lost, void *arg)
 {
@@ -442,7 +444,8 @@ static const struct dev_dir_ops block_dir_ops = {
 
 /* --- the device --- */
 
-/* O_EXCL keeps mounts and other engines off a block device, until the last write has landed. */
+/* Open the device. For writing it uses O_EXCL, which keeps mounts and other engines off a block
+ * device until the last write has ended. */
 static int
 device_open(const char *path, bool read_only, int *ret_fd, uint64_t *ret_unit_nr)
 {
@@ -496,7 +499,9 @@ outside_label(const struct dev_signature *sig, void *arg)
 	return !is_own_signature(sig) && !block_label_covers(arg, sig->off, false);
 }
 
-/* Users may store anything, such as disk images, and it stays when their pool is destroyed. */
+/* Return whether a foreign signature lies outside the label and all space that files have used.
+ * Users may store anything there, such as disk images, and it stays when their pool is
+ * destroyed. */
 static bool
 outside_files(const struct dev_signature *sig, void *arg)
 {
@@ -559,8 +564,9 @@ dev_block_probe(const char *path, struct dev_block_info *ret_info)
 	block_label_fini(&label);
 }
 
-/* A copy of our label survives much of what others do to a disk, so it does not prove that the disk
- * is still ours. An unreadable block elsewhere does not stop a device whose label is intact. */
+/* Check that the device is still ours before writing to it, and repair a damaged copy of the label.
+ * A copy of our label survives much of what others do to a disk, so this looks for their
+ * signatures. An unreadable block elsewhere does not stop a device whose label is intact. */
 static int
 claim(const char *path, struct block_label *label, int fd, bool both)
 {
@@ -577,7 +583,7 @@ claim(const char *path, struct block_label *label, int fd, bool both)
 	return block_label_write(fd, label);
 }
 
-/* Nothing records how far the last process came, so all free space is discarded again. */
+/* Discard all free space. Nothing records how far the last process came with that. */
 static void
 free_space_discard(struct block_dir *d)
 {

@@ -1,8 +1,10 @@
 /*
- * The label of a block device: see block_label.h.
+ * Reads, changes and writes the label of a block device, which lists its files and their extents
+ * (block_label.h). It also finds free space for files.
  *
- * Both copies get every state, one after the other, so a torn write leaves the other one and an
- * acknowledged state survives the loss of either. The valid copy with the higher sequence counts.
+ * The device has two copies of the label. Both get every state, one after the other, so a torn
+ * write leaves the other one and an acknowledged state survives the loss of either. The valid copy
+ * with the higher sequence counts.
  */
 #include "store/dev/block_label.h"
 
@@ -134,7 +136,8 @@ block_label_gaps(const struct block_label *label, struct block_extent **ret_gaps
 	return 0;
 }
 
-/* The first gap that holds all of it; else the gaps in order. */
+/* The file gets the first free range that holds all of it. If there is none, it gets the free
+ * ranges in order. */
 int
 block_label_allocate(const struct block_label *label, struct block_file *file)
 {
@@ -268,7 +271,8 @@ body_decode(struct block_label *label, struct codec_rd *rd)
 
 /* --- the two copies --- */
 
-/* It begins at byte `at` of the copy. Returns its length, or 0 if it is not valid. */
+/* Read the trailer that begins at byte `at` of a copy, and set label->used_nr. Returns its length,
+ * or 0 if it is not valid. */
 static uint32_t
 trailer_read(const uint8_t *buf, uint32_t at, struct block_label *label)
 {

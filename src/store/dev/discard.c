@@ -1,4 +1,7 @@
-/* Discards in the background: see discard.h. Without memory a unit is left as it is. */
+/*
+ * Discards the unused space of a block device in the background (discard.h). If memory is short,
+ * some units are not discarded, which is harmless.
+ */
 #include "store/dev/discard.h"
 
 #include <linux/fs.h>
@@ -18,7 +21,8 @@
 
 enum {
 	STEP_UNITS = 1024,
-	PAUSE_FACTOR = 3, /* other requests have the drive this many times as long as a step took */
+	/* After a step, the thread pauses this many times as long as the step took. */
+	PAUSE_FACTOR = 3,
 	WAIT_US = 200,
 };
 
@@ -30,7 +34,7 @@ struct discards {
 	int fd;                    /* -1: stopped */
 	struct block_extent *list; /* in order, without overlaps */
 	uint32_t nr, cap;
-	struct block_extent step; /* the discard that runs */
+	struct block_extent step; /* the discard in progress, if its nr is not 0 */
 };
 
 struct discards *
@@ -74,7 +78,7 @@ end_of(struct block_extent x)
 	return x.start + x.nr;
 }
 
-/* The first extent that ends behind the unit. */
+/* Return the index of the first extent that ends after the unit. */
 static uint32_t
 find_locked(const struct discards *d, uint64_t unit)
 {
@@ -112,7 +116,8 @@ remove_locked(struct discards *d, struct block_extent cut)
 
 /* --- the thread --- */
 
-/* Some drives serve nothing else during a discard, so a slow step earns a long pause. */
+/* Pause after a step, in proportion to the time that it took. Some drives serve nothing else during
+ * a discard. */
 static void
 pause_locked(struct discards *d, const struct env *env, uint64_t began_ns)
 {

@@ -1,10 +1,11 @@
 /*
- * Discarding a block device's unused units in the background. Each device has a thread of its own
- * while there is work, which pauses after each step. DAOS_DISCARD_FREE_SPACE=0 turns it off.
+ * Discards (trims) the unused space of a block device in the background. Each device has a list of
+ * the units (block_format.h) that are still to be discarded. While that list is not empty, a thread
+ * discards them in steps, and pauses after each step. DAOS_DISCARD_FREE_SPACE=0 turns this off.
  * Thread-safe.
  *
- * A unit stays on the list when a file gets it, so that a pool which is created right after the
- * format still has its space discarded. Every write first takes its units off the list.
+ * A unit stays on the list when it is allocated to a file, so that a pool which is created right
+ * after the format still has its space discarded. Every write first takes its units off the list.
  */
 #ifndef STORE_DEV_DISCARD_H
 #define STORE_DEV_DISCARD_H

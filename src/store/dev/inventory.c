@@ -1,4 +1,4 @@
-/* See inventory.h. */
+/* Notices when a file in use has been deleted, replaced or truncated (inventory.h). */
 #include "store/dev/inventory.h"
 
 #include <errno.h>
@@ -85,7 +85,8 @@ inventory_remove(struct inventory *inv, const char *name)
 	pthread_mutex_unlock(&inv->lock);
 }
 
-/* An I/O error proves nothing about the file. */
+/* Tell whether the file is missing, inaccessible, replaced or truncated. An I/O error proves none
+ * of that. */
 static bool
 is_lost(const struct inventory *inv, const struct item *item)
 {

@@ -1,9 +1,12 @@
 /*
- * See queue.h. The window has to keep the drive busy, but what is at the drive is served in no fair
- * order. A disk needs two requests, and a cloud volume dozens. So the window follows the delay,
- * like that of TCP Vegas: it grows while requests take little longer than they do alone, and
- * shrinks in proportion when they take longer. Now and then the targets of a drive let it run
- * empty, to sample what a request takes alone.
+ * Queues a target's requests in front of a drive, and lets them go in a fair order (queue.h). The
+ * window is the number of requests that may be at the drive at a time. It has to keep the drive
+ * busy, but what is at the drive is served in no fair order.
+ *
+ * A disk needs two requests, and a cloud volume dozens. So the window follows the delay, like that
+ * of TCP Vegas: it grows while requests take little longer than they do alone, and shrinks in
+ * proportion when they take longer. Now and then the targets of a drive let it run empty, to sample
+ * what a request takes alone.
  */
 #include "store/dev/queue.h"
 
@@ -16,10 +19,11 @@ enum {
 	WINDOW_FIRST = 32 * ONE,
 	WINDOW_MAX = 1024 * ONE,
 	ROUND_MIN_NR = 8,
-	/* By so much the others at the drive may lengthen a request. Synchronous writes
-	 * that share a flush take twice as long as one. */
+	/* The other requests at the drive may lengthen a request by this percentage. Synchronous
+	 * writes that share a flush take twice as long as one. */
 	QUEUED_PCT = 150,
-	/* Latencies that are accepted in any case. */
+	/* Latencies that are accepted in any case: ALONE_MS while one owner uses the drive, and
+	 * SHARED_MS while several do. */
 	ALONE_MS = 50,
 	SHARED_MS = 2,
 	SHARED_FOR_MS = 2000,
@@ -65,7 +69,8 @@ place_give(struct dev_queue *q, struct dev_ticket *ticket)
 	atomic_store_explicit(&q->gauge->crowded, ++q->gauge->busy_nr > 1, memory_order_relaxed);
 }
 
-/* Whoever stays behind is woken by the end of a request here, or else by the timer. */
+/* Start waiting requests while the window allows. One that stays behind is started at the end of
+ * another request of this queue, or else by the timer. */
 static void
 dispatch(struct dev_queue *q)
 {
@@ -145,8 +150,9 @@ dev_queue_enter(struct dev_queue *q, bool write, uint64_t bytes, struct dev_tick
 	ret_ticket->begin_ns = xs_now_ns(q->xs);
 }
 
-/* A sample far from the estimate may be chance. It counts only in part, and another one follows.
- * That comes at once if the estimate may be so low that it leaves the drive idle. */
+/* Update the estimate of what a request of this kind takes alone. A sample far from the estimate
+ * may be chance. It counts only in part, and another one follows. That comes at once if the
+ * estimate may be so low that it leaves the drive idle. */
 static void
 sample_take(struct dev_queue *q, uint32_t kind, uint64_t took_ns)
 {
@@ -173,7 +179,8 @@ round_add(struct dev_queue *q, const struct dev_ticket *ticket, uint64_t took_ns
 	q->round.guessed |= alone_ns == 0;
 }
 
-/* A drive needs a second request, so that it is not idle between two. */
+/* Adjust the window after a round of requests. A drive needs at least a second request, so that it
+ * is not idle between two. */
 static void
 window_set(struct dev_queue *q, const struct dev_round *r, uint64_t accepted_ns)
 {
@@ -187,12 +194,14 @@ window_set(struct dev_queue *q, const struct dev_round *r, uint64_t accepted_ns)
 		window *= 2;
 	else if (r->waited)
 		window += window / (r->took_ns < goal_ns * 2 / 3 ? 3 : 16);
-	else if (r->took_ns > accepted_ns) /* a part that nobody has used is not known to be good */
+	/* An unused part of the window is not known to be good. */
+	else if (r->took_ns > accepted_ns)
 		window = MIN(window, 2 * used);
 	q->window = MIN(MAX(window, least), WINDOW_MAX);
 }
 
-/* Requests cannot be quicker together than alone, and a sudden rise may be the drive's own. */
+/* Return whether to sample again what a request takes alone. The estimate is wrong if requests are
+ * quicker together than alone. After a sudden rise, the drive itself may have become slower. */
 static bool
 sample_is_due(struct dev_queue *q, const struct dev_round *r)
 {
@@ -209,7 +218,8 @@ round_end(struct dev_queue *q)
 	uint64_t accepted_ns = (now_ns < q->shared_until_ns ? SHARED_MS : ALONE_MS) * MS_NS;
 
 	window_set(q, r, accepted_ns * r->nr);
-	/* The time is bounded, because one request that hangs must not stop the others. */
+	/* The time for sampling is bounded, because one request that hangs must not stop the
+	 * others. */
 	if (took_ns > accepted_ns && !is_sampling(q) && sample_is_due(q, r)) {
 		q->gauge->round_nr = (MEASURE_ROUNDS - DOUBT_ROUNDS) * q->sharer_nr;
 		q->gauge->serial_until_ns = now_ns + 5 * took_ns;
@@ -236,8 +246,9 @@ dev_queue_leave(struct dev_queue *q, const struct dev_ticket *ticket)
 		round_end(q);
 	if (fair_empty(&q->waiters))
 		return;
-	/* A job with one request at a time is absent whenever its place becomes free. The drive has
-	 * other work until it is back. */
+	/* Keep the place for this owner for a moment. A job with one request at a time has none
+	 * waiting whenever its place becomes free. The drive has other work until that job is
+	 * back. */
 	q->keeps = others && !fair_has(&q->waiters, ticket->owner);
 	dispatch(q);
 }

@@ -1,4 +1,4 @@
-/* The roles of devices: see roles.h. */
+/* Decides which of an engine's devices holds a target's data, metadata and log (roles.h). */
 #include "store/dev/roles.h"
 
 #include <string.h>

@@ -1,6 +1,8 @@
 /*
- * The roles of an engine's devices, as in bdev_roles. For each role, target t uses number t % n of
- * the n devices that have it. Files of a role that no device has stay in the engine's directory.
+ * Decides which of an engine's devices holds which file. A device has one or more roles, as in the
+ * setting bdev_roles: it holds data, metadata or write-ahead logs. If n devices have a role, target
+ * t uses number t % n of them. If none has it, the files of that role stay in the engine's
+ * directory.
  */
 #ifndef STORE_DEV_ROLES_H
 #define STORE_DEV_ROLES_H
@@ -20,15 +22,16 @@ enum { DEV_ROLES_DEVICE_MAX = 128 };
 
 struct dev_roles {
 	uint32_t nr;
-	uint8_t of[DEV_ROLES_DEVICE_MAX]; /* each device */
+	uint8_t of[DEV_ROLES_DEVICE_MAX]; /* the mask of each device's roles */
 };
 
 /* Return the role of a file by its name, or 0 if it is no file of a pool. */
 uint32_t dev_role_of(const char *name);
-/* As in "data,meta,wal". */
+/* Return the names of the roles in a mask, as in "data,meta,wal". */
 const char *dev_role_names(uint32_t mask);
 
-/* As text, roles are one digit for each device. Devices without a digit have only "data". */
+/* As text, roles are one digit for each device, which is its mask. Devices without a digit have
+ * only "data". */
 struct dev_roles dev_roles_parse(const char *digits, uint32_t nr);
 char *dev_roles_text(const struct dev_roles *roles, char digits[DEV_ROLES_DEVICE_MAX + 1]);
 

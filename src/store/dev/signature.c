@@ -1,4 +1,4 @@
-/* Signatures on devices: see signature.h. */
+/* Finds and erases the signatures of file systems and other contents on a device, with libblkid. */
 #include "store/dev/signature.h"
 
 #include <blkid.h>

@@ -1,4 +1,8 @@
-/* What others have put on a device: file systems, partition tables, pools of DAOS and so on. */
+/*
+ * Finds and erases signatures, so that a format does not overwrite other data unnoticed. A
+ * signature is the magic number by which a file system, a partition table or a pool of the original
+ * DAOS is recognized.
+ */
 #ifndef STORE_DEV_SIGNATURE_H
 #define STORE_DEV_SIGNATURE_H
 
@@ -16,7 +20,7 @@ struct dev_signature {
 /* Find the first signature that passes the test. Returns 1, 0 if there is none, or an error. */
 int dev_signature_find(const char *path, bool (*test)(const struct dev_signature *sig, void *arg),
 		       void *arg, struct dev_signature *ret_sig);
-/* Erase them all. -DER_BUSY: the device is mounted or open exclusively. */
+/* Erase all signatures of a device. -DER_BUSY: it is mounted or open exclusively. */
 int dev_signatures_wipe(const char *path);
 
 #endif

@@ -1,4 +1,8 @@
-/* Several directories or block devices as one dev_dir: see spread.h. */
+/*
+ * Combines several directories or block devices, the parts, into one dev_dir (spread.h). Each file
+ * lies whole on one part, which follows from the role and the target in its name. A part can be
+ * detached and attached while the engine runs. The same code joins an engine's two tiers.
+ */
 #include "store/dev/spread.h"
 
 #include <assert.h>
@@ -18,14 +22,15 @@
 enum { DETACH_POLL_NS = 10000000, DETACH_POLL_NR = 200 };
 
 struct part {
-	struct dev_dir *dir;       /* NULL: absent */
-	uint32_t user_nr;          /* calls under way */
-	struct dev_dir *abandoned; /* detached while a call hung; the last call closes it */
+	struct dev_dir *dir; /* NULL: the part is absent */
+	uint32_t user_nr;    /* calls under way */
+	/* A directory that was detached while a call to it hung. The last call closes it. */
+	struct dev_dir *abandoned;
 };
 
 struct spread {
 	struct dev_dir dir;
-	pthread_mutex_t lock; /* of the parts; never held across a call to one */
+	pthread_mutex_t lock; /* guards the parts; never held across a call to one */
 	uint32_t target_nr;
 	uint32_t nr;
 	struct dev_roles roles;
@@ -33,11 +38,11 @@ struct spread {
 	struct part parts[];
 };
 
-/* A part that cannot be closed until use_end(). */
+/* A reference to a part, which keeps it from being closed until use_end(). */
 struct use {
 	struct spread *s;
 	uint32_t idx;
-	struct dev_dir *dir; /* NULL: it is absent */
+	struct dev_dir *dir; /* NULL: the part is absent */
 };
 
 static struct spread *
@@ -85,7 +90,8 @@ holds(const struct use *use, const char *name)
 	return use->dir != NULL && use->dir->ops->list(use->dir, is_named, (void *)name) == 1;
 }
 
-/* Where the file is, or would be created. Its own part is asked first, because others may hang. */
+/* Return the part on which the file is, or would be created. The part that its name selects is
+ * asked first, because others may hang. */
 static struct use co_fn
 part_of(struct dev_dir *dir, const char *name)
 {
@@ -415,7 +421,7 @@ tiers_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
 static void
 tiers_close(struct dev_dir *dir)
 {
-	to_spread(dir)->nr = 0; /* the parts are their owners' */
+	to_spread(dir)->nr = 0; /* their owners close the parts */
 	spread_close(dir);
 }
 

@@ -1,4 +1,7 @@
-/* A directory that makes every call to a blocking one on an I/O thread. */
+/*
+ * Wraps a dev_dir whose calls block. The wrapper runs each call on an I/O thread
+ * (runtime/io_thread.h), so the event loop goes on meanwhile.
+ */
 #include <stdlib.h>
 
 #include <daos_errno.h>

@@ -1,4 +1,8 @@
-/* Devices that hang or keep failing: see watch.h. */
+/*
+ * Wraps a dev_dir, and watches the requests to its devices (watch.h). It counts them, and notices
+ * devices that hang, stall again and again, or keep failing. A slow request counts against its
+ * device only if the load on the drive does not explain the delay.
+ */
 #define LOG_FACILITY "dev"
 #include "store/dev/watch.h"
 
@@ -14,8 +18,8 @@
 #include "runtime/xs.h"
 
 enum {
-	/* A quicker request has stood in no queue that matters. Fast drives thus share no writes.
-	 */
+	/* A quicker request has waited in no queue that matters, and is not added to its drive's
+	 * work. With fast drives, the targets thus never write to that shared counter. */
 	QUEUED_MS = 10,
 	MIB = 1 << 20,
 };
@@ -36,11 +40,11 @@ struct watched {
 };
 
 struct request {
-	struct list link; /* tier->requests */
+	struct list link; /* in tier->requests */
 	uint32_t role;
 	uint64_t serial;
 	uint64_t begin_ns;
-	uint64_t work_ns; /* of the drive, at that time */
+	uint64_t work_ns; /* the drive's work_ns when the request began */
 	uint64_t late_ns; /* at its end: how long it took, or 0 if the load explains that */
 	uint64_t write_bytes;
 	bool read;
@@ -63,7 +67,7 @@ publish_oldest(struct dev_watch_tier *tier)
 			      memory_order_relaxed);
 }
 
-/* Returns the device that does the work. */
+/* Enter the request in its tier's list. Returns the lower device, which does the work. */
 static struct dev *
 request_begin(struct dev *dev, struct request *req)
 {
@@ -83,8 +87,9 @@ transfer_ns(uint64_t bytes)
 	return bytes * (DEV_WATCH_MIB_MS * MS_NS / MIB);
 }
 
-/* Writes that share a flush end together, so the first to end has waited for the bytes of all. The
- * drive's other targets are taken to write alike. */
+/* Estimate the bytes that are being written to the drive. Writes that share a flush end together,
+ * so the first to end has waited for the bytes of all. The drive's other targets are taken to write
+ * alike. */
 static uint64_t
 writing_bytes(const struct watched *w)
 {
@@ -96,7 +101,8 @@ writing_bytes(const struct watched *w)
 	return q != NULL && q->busy_nr > 0 ? bytes * q->gauge->busy_nr / q->busy_nr : bytes;
 }
 
-/* Sets req->late_ns. The limits of the watch allow for the first MiB of the request itself. */
+/* Decide whether a request that has ended was late, and set req->late_ns. The limits of the watch
+ * allow for the first MiB of the request itself. */
 static void
 request_judge(struct watched *w, struct request *req, uint64_t bytes)
 {
@@ -160,7 +166,8 @@ dev_watch_blame(struct dev_watch *watch, enum dev_tier tier)
 		watch->blamed = watch->tiers[tier].suspect;
 }
 
-/* A single bad block does not count: dev_read_block() reads its neighbours in between. */
+/* Report the device as failing after least_nr errors in a row that span least_ms. A single bad
+ * block does not count, because dev_read_block() reads its neighbours in between. */
 static void
 count_failures(struct watched *w, struct failures *f, int rc, uint32_t least_nr, uint32_t least_ms)
 {
@@ -232,7 +239,7 @@ watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr
 	struct dev_ticket ticket;
 	int rc;
 
-	if (watched(dev)->role != DEV_ROLE_DATA) /* the heap gets its tickets itself */
+	if (watched(dev)->role != DEV_ROLE_DATA) /* the heap enters the queue by itself */
 		return read_now(dev, off, iov, iov_nr, bytes);
 	dev_queue_enter(dev->queue, false, bytes, &ticket);
 	rc = read_now(dev, off, iov, iov_nr, bytes);
@@ -290,7 +297,8 @@ watched_unwritten(struct dev *dev, uint64_t off)
 	struct dev *lower = request_begin(dev, &req);
 	bool yes = dev_unwritten(lower, off);
 
-	/* It may hang, but a quick answer says nothing about the device. */
+	/* The call was listed because it may hang. It is not counted, because a quick answer says
+	 * nothing about the device. */
 	list_del(&req.link);
 	publish_oldest(watched(dev)->tier);
 	return yes;

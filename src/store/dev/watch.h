@@ -1,10 +1,10 @@
 /*
- * A directory that watches the devices opened through it, for requests that are slow or never end,
- * and for those that keep failing.
+ * Detects slow, hanging and failing drives. A watch wraps a directory, and times all requests to
+ * the files that are opened through it.
  *
- * A busy drive is not a slow drive. Each request that a drive completes counts as work: the time
- * that the slowest sound drive would need for it. A wait is held against the drive only if the work
- * that it has completed meanwhile, for all of its targets, does not explain the wait.
+ * A busy drive must not count as slow. So each completed request is credited as "work": the time
+ * that the slowest healthy drive would need for it. A long wait counts against the drive only if it
+ * exceeds the work that the drive has completed meanwhile, for all of its targets.
  */
 #ifndef STORE_DEV_WATCH_H
 #define STORE_DEV_WATCH_H
@@ -24,12 +24,12 @@ enum {
 	DEV_WATCH_WRITE_FAIL_MS = 500,
 	DEV_WATCH_SLOW_MS = 1000, /* a request that takes longer is slow */
 	/* A stall: a read waits this long while no quick read ends; likewise for writes. A device
-	 * that is merely busy has none. It keeps stalling after so many, with gaps below this time.
-	 */
+	 * that is merely busy has none. A device "keeps stalling" after DEV_WATCH_STALL_NR stalls
+	 * that are less than DEV_WATCH_STALL_GAP_MS apart. */
 	DEV_WATCH_STALL_MS = 400,
 	DEV_WATCH_STALL_NR = 5,
 	DEV_WATCH_STALL_GAP_MS = 10000,
-	/* The slowest sound drive. */
+	/* The slowest healthy drive needs this much time for each request, and for each MiB. */
 	DEV_WATCH_REQUEST_MS = 50,
 	DEV_WATCH_MIB_MS = 350,
 };
@@ -37,8 +37,9 @@ enum {
 /* What the threads that use one drive share. It starts as all zero. */
 struct dev_drive {
 	struct dev_gauge gauge;
-	_Atomic uint64_t work_ns;
-	_Atomic uint64_t backlog_ns; /* when the last request began whose long wait was explained */
+	_Atomic uint64_t work_ns; /* the total work of the completed requests */
+	/* The start of the latest request that waited long only because the drive was busy. */
+	_Atomic uint64_t backlog_ns;
 };
 
 struct dev_watch_stats {
@@ -59,15 +60,16 @@ struct dev_watch_tier {
 	_Atomic uint64_t quick_nr, slow_nr; /* requests that have ended */
 	uint32_t suspect; /* the role whose last request failed or was slow, or 0 */
 	/* Monotonic times. */
-	uint64_t wrote_ns;    /* the last write was quick and succeeded then; 0 = it did not */
-	uint64_t moved_ns[2]; /* of writes and reads: the end of a quick one, or of a stall */
-	uint64_t stall_ns;    /* the end of the last stall */
+	uint64_t wrote_ns; /* when the last write succeeded quickly; 0: it did not */
+	/* For writes [0] and reads [1]: when a quick request or a stall last ended. */
+	uint64_t moved_ns[2];
+	uint64_t stall_ns; /* the end of the last stall */
 	uint32_t stall_nr;
 };
 
 /* Belongs to one xstream. */
 struct dev_watch {
-	struct dev_dir dir; /* what is to be used in place of lower; needs no close */
+	struct dev_dir dir; /* use this in place of `lower`; it needs no close */
 	struct dev_dir *lower;
 	struct xs *xs;
 	uint64_t serial;

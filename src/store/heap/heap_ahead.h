@@ -4,8 +4,8 @@
 
 #include "store/heap/heap.h"
 
-/* As heap_retry(), but it reads the whole slab. Its records were made at about the same time, so a
- * walk is likely to need them too. */
+/* Like heap_retry(), but this reads the whole slab of the missing page. The records of a slab were
+ * created at about the same time, so a walk is likely to need them all. */
 bool co_fn heap_retry_ahead(struct heap *heap, int *rc);
 
 #endif

@@ -1,5 +1,6 @@
 /*
- * Heap: evicting pages, and giving their memory back.
+ * Evicts pages of the heap, and gives their memory back to the kernel. It uses the clock algorithm:
+ * a hand goes round the pages, and evicts those that were not used since it last passed.
  *
  * All targets of an engine share one address space, so each call that unmaps memory interrupts all
  * their cores to flush the TLB. The clock therefore evicts a batch of pages at a time, and one call
@@ -16,15 +17,18 @@
 
 enum {
 	BATCH_MAX = 128,  /* pages */
-	BATCH_SHARE = 32, /* a batch is at most one part in so many of the budget */
+	BATCH_SHARE = 32, /* a batch is at most 1/BATCH_SHARE of the budget */
 	GAP_MAX = 4096,   /* pages between two evicted ones in a range */
-	GAP_KEPT_MAX = 8, /* resident ones among them; more cost more than another call */
-	KEPT_MAX = 128,   /* resident pages in a range */
+	/* The resident pages that such a gap may have. Copying more of them costs more than another
+	 * call. */
+	GAP_KEPT_MAX = 8,
+	KEPT_MAX = 128, /* resident pages in a range */
 };
 
 /* --- releasing memory --- */
 
-/* The pages from first to before end. All are missing, but for kept_nr. */
+/* The pages from `first` to before `end`. All are missing from memory, except for kept_nr of
+ * them. */
 struct span {
 	uint32_t first, end;
 	uint32_t kept_nr;
@@ -36,7 +40,8 @@ page_at(const struct heap *heap, uint32_t idx)
 	return heap->region.base + (uint64_t)idx * HEAP_PAGE;
 }
 
-/* A page that is being read, or is pinned, may be in use by a device and must keep its memory. */
+/* Extend the span to page idx, or return false if that is too costly or not allowed. A page that is
+ * being read, or is pinned, may be in use by a device and must keep its memory. */
 static bool
 span_extend(const struct heap *heap, struct span *span, uint32_t idx, uint32_t kept_max)
 {
@@ -55,8 +60,8 @@ span_extend(const struct heap *heap, struct span *span, uint32_t idx, uint32_t k
 	return true;
 }
 
-/* Covers as many of the pages as one span can, and returns their number. The system's page may hold
- * several of ours, and goes back with the last of them. */
+/* Cover as many of the pages as one span can, and return their number. A page of the system may
+ * hold several heap pages, and is released with the last of them. */
 static uint32_t
 span_cover(const struct heap *heap, const uint32_t *pages, uint32_t nr, uint32_t kept_max,
 	   struct span *ret_span)
@@ -94,8 +99,9 @@ release_at_once(struct heap *heap, const uint32_t *pages, uint32_t nr)
 	return vmem_clear_ranges(ranges, range_nr);
 }
 
-/* The buffer does not come from mem_alloc(): which allocation a test fails must not depend on the
- * kernel. */
+/* Release the pages with one call for each span. The buffer for the pages that stay does not come
+ * from mem_alloc(). This function runs only on some kernels, and which allocation a test makes fail
+ * must not depend on that. */
 static void
 release_by_spans(struct heap *heap, const uint32_t *pages, uint32_t nr)
 {
@@ -139,8 +145,8 @@ page_drop(struct heap *heap, uint32_t idx)
 	heap->group_resident[idx / PAGE_GROUP]--;
 }
 
-/* The next resident page at or after the hand, which it moves there; PAGE_NONE: none within this
- * step. Passes over groups, or 8 pages, without any at once. */
+/* Move the hand one step, and return the resident page that it has passed, or PAGE_NONE. One step
+ * passes a whole group, or 8 pages, if none of them is resident. */
 static uint32_t
 hand_step(struct heap *heap)
 {
@@ -163,9 +169,9 @@ hand_step(struct heap *heap)
 	return heap->region.state[idx] & PAGE_RESIDENT ? idx : PAGE_NONE;
 }
 
-/* Drop up to nr pages that were not used since the hand last passed (a clock). Makes room softly:
- * gives up after a while, and when the hand has gone `way` pages. Returns how many are still to
- * be dropped. */
+/* Evict up to nr pages of this heap that were not used since the hand last passed. It gives up
+ * after a while, and when the hand has passed `way` pages. Returns how many are still to be
+ * evicted. */
 static uint32_t
 evict_here(struct heap *heap, uint32_t nr, int64_t way)
 {
@@ -201,8 +207,8 @@ evict_here(struct heap *heap, uint32_t nr, int64_t way)
 	return nr;
 }
 
-/* The same in all heaps of the budget, through which the hand goes `laps` times at most. Drops a
- * whole batch if that is more. */
+/* Evict nr pages from all heaps of the budget, or a whole batch if that is more. The hand goes
+ * through them at most `laps` times. */
 static void
 evict(struct budget *b, uint32_t nr, uint32_t laps)
 {
@@ -219,7 +225,8 @@ evict(struct budget *b, uint32_t nr, uint32_t laps)
 			if (heap->evict_hand != 0)
 				return;
 		}
-		/* It may have stopped writing when its share was larger. */
+		/* Start a checkpoint of a heap that is no longer written, but has many dirty pages
+		 * from when its share was larger. */
 		if (heap->ckpt_running && heap->dirty_nr > heap_dirty_max(heap) / 2)
 			heap_ckpt_kick(heap);
 		list_del(&heap->account.link);
@@ -227,8 +234,9 @@ evict(struct budget *b, uint32_t nr, uint32_t laps)
 	}
 }
 
-/* Block caches and dirty pages can take all of a shared budget. Without some clean pages, two
- * requests would then evict each other's pages and start over for ever. */
+/* Return whether this heap has to evict pages. It keeps a few clean pages even if the budget is
+ * exceeded. Block caches and dirty pages can take all of a shared budget, and two requests would
+ * then evict each other's pages and start over for ever. */
 static bool
 over_limit(struct heap *heap)
 {
@@ -269,7 +277,7 @@ heap_evict_excess(struct heap *heap)
 
 		evict(heap->budget, EVICT_SLICE, 2);
 		if (heap->budget->heap_bytes == before)
-			break; /* dirty, pinned, or all used lately */
+			break; /* the pages are dirty, pinned, or all used lately */
 		co_yield();
 	}
 }
@@ -289,8 +297,8 @@ heap_make_room(struct heap *heap)
 	return heap->rc;
 }
 
-/* One lap leaves what the caller has just used and will need again when it starts over: it gets on
- * also while all other pages are dirty. */
+/* The hand makes only one lap, which leaves the pages that the caller has just used. It needs them
+ * again when it starts over, and so makes progress even while all other pages are dirty. */
 void
 heap_evict_for_miss(struct heap *heap, uint32_t page_nr)
 {

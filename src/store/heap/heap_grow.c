@@ -18,9 +18,10 @@ enum { CHUNK_BLKS = 64, CHUNK_BYTES = CHUNK_BLKS * DEV_BLOCK };
 
 struct growth {
 	struct heap *heap;
-	struct heap_super_df super; /* the new one */
-	uint64_t first_page;        /* of the new descriptors */
-	uint32_t *page_crcs;        /* from there on; 0: the page stays unwritten */
+	struct heap_super_df super; /* the new super block */
+	uint64_t first_page;        /* the page at which the new descriptors begin */
+	/* The checksums of the pages from first_page on. 0: that page stays unwritten. */
+	uint32_t *page_crcs;
 	uint8_t *chunk;
 };
 
@@ -39,7 +40,8 @@ heap_dev_bytes(const struct heap *heap)
 	       DEV_BLOCK;
 }
 
-/* False: there would be no more slabs, or the new tables would overwrite something. */
+/* Compute the super block for a device of this size. Returns false if the heap would gain no slabs,
+ * or the new tables would overwrite something. */
 static bool
 plan(const struct heap *heap, uint64_t dev_bytes, struct heap_super_df *s)
 {
@@ -89,8 +91,8 @@ chunk_fill(struct growth *g, uint64_t off, uint32_t len)
 	return 0;
 }
 
-/* Offsets in the region. The entries of new slabs are zeros, as are pages that were never written.
- */
+/* Copy a table to its new place. `from` and `to` are offsets in the heap's region. The entries of
+ * new slabs need no write, because they are zeros, and so are pages that were never written. */
 static int co_fn
 table_copy(struct growth *g, uint64_t from, uint64_t to, uint64_t bytes)
 {

@@ -1,11 +1,13 @@
 /*
- * Heap: starting an operation over after a miss (rule 1 of heap.h).
+ * Implements heap_retry(). An operation that needs a page which is not in memory fails with
+ * HEAP_MISS. The page is then loaded, and the operation starts over with a new attempt (rule 1 of
+ * heap.h).
  *
- * Operations that wait for pages at the same time can evict each other's pages for ever. After some
- * misses an operation therefore pins what it loads. It keeps about twice as many pins as one of its
- * attempts has used, so a walk that moves on holds only a few.
+ * Operations that wait for pages at the same time could evict each other's pages for ever. After
+ * some misses an operation therefore pins what it loads. It keeps about twice as many pins as one
+ * of its attempts has used, so a walk that moves on holds only a few.
  *
- * An attempt does not yield, so the heap holds the pins of the one that is running.
+ * An attempt does not yield, so one field of the heap can hold the pins of the running attempt.
  */
 #define LOG_FACILITY "heap"
 #include <stdlib.h>
@@ -29,7 +31,9 @@ state_of(const struct heap *heap, struct heap_range r)
 	return &heap->region.state[r.off / HEAP_PAGE];
 }
 
-/* An attempt that misses an early page has not used the later pins, which the next ones need. */
+/* Release the pins that the last attempt has not used, if there are many. Some slack stays, because
+ * an attempt that misses an early page never reaches the later pins, which the next attempts
+ * need. */
 static void
 unused_unpin(struct heap *heap, struct heap_attempts *a)
 {
@@ -68,7 +72,7 @@ attempt_begin(struct heap *heap, struct heap_attempts *a, struct heap_range miss
 	}
 	for (uint32_t i = 0; i < a->pin_nr; i++)
 		*state_of(heap, a->pins[i]) &= ~PAGE_USED;
-	attempts_end(heap, &heap->attempts); /* of an operation that has left its loop early */
+	attempts_end(heap, &heap->attempts); /* in case another operation has left its loop early */
 	heap->attempts = *a;
 }
 

@@ -1,6 +1,7 @@
 /*
- * Adjacent slabs for a reservation. A reservation promises a number of free slabs, but an object
- * that is larger than a slab needs them in a row, which a fragmented heap may lack later.
+ * Reserves runs, which are adjacent free slabs of a heap. A plain reservation guarantees only a
+ * number of free slabs. An object that is larger than a slab needs adjacent ones, which a
+ * fragmented heap may lack when the object is allocated.
  */
 #ifndef STORE_HEAP_RUNS_H
 #define STORE_HEAP_RUNS_H
@@ -15,6 +16,7 @@ enum { HEAP_RUNLESS_MAX = 16 << 10 };
 int heap_runs_add(struct heap *heap, struct heap_resv *resv, uint64_t size);
 /* Give the runs back, and keep the rest of the reservation. */
 void heap_runs_drop(struct heap *heap, struct heap_resv *resv);
+/* Return the total size of the reservation's runs. */
 uint64_t heap_runs_bytes(const struct heap_resv *resv);
 
 #endif

@@ -1,8 +1,9 @@
 /*
- * The merging writer. data_view_write() queues the view; at the end of the loop turn the queue,
- * sorted, is split into groups of neighbours up to MERGE_MAX_BYTES, and each group becomes one
- * synchronous device write by a coroutine of its own. With many groups under way the rest waits and
- * is joined with what comes later.
+ * Merges the writes of neighbouring blocks of the bulk tier. data_view_write() queues a view, which
+ * is a range of blocks in memory. At the end of the event loop's turn, the sorted queue is split
+ * into groups of neighbours of up to MERGE_MAX_BYTES. A coroutine writes each group with one
+ * synchronous request. While many groups are under way, the rest waits and is merged with later
+ * writes.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -108,8 +109,8 @@ enqueue(struct data *d, struct data_write *req)
 	d->queue_nr++;
 }
 
-/* No memory: a transaction may be committed that needs this write, so it is tried until it works.
- */
+/* Try again later, after a lack of memory. The write must not fail, because a committed transaction
+ * may need it. */
 static void
 dispatch_later(struct data *d)
 {
@@ -177,7 +178,7 @@ data_view_write_start(struct data_view *view, struct data_write *w)
 	enqueue(view->d, w);
 }
 
-/* One who waits for his write. */
+/* A write whose caller waits for it. */
 struct waiting_write {
 	struct data_write w;
 	struct co_future done;

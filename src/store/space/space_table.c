@@ -1,4 +1,8 @@
-/* Space: the table of groups, and its pages (space_format.h). */
+/*
+ * The table that has an entry for each group of blocks of the bulk tier (space_format.h). The first
+ * SPACE_TABLE_GROUPS entries are in one array. The further ones are in pages, which are allocated
+ * when they are first needed.
+ */
 #define LOG_FACILITY "space"
 #include <string.h>
 #include <sys/param.h>
@@ -21,7 +25,7 @@ pages_bytes(uint64_t group_nr)
 	return howmany(further, SPACE_PAGE_GROUPS) * sizeof(uint64_t);
 }
 
-/* Where the offset of a further group's page is. */
+/* Return the place in the heap that points to the page with this group's entry. */
 static uint64_t
 page_link(const struct space *space, uint32_t g)
 {

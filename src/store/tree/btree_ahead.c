@@ -1,15 +1,17 @@
-/* B+tree: hints about the records that a walk needs next. */
+/* Finds the records that a walk of a B+tree will need next, for prefetching (btree_ahead.h). */
 #include "store/tree/btree_ahead.h"
 
 #include "store/tree/btree_internal.h"
 
+/* An entry of a leaf whose keys are stored in separate records. */
 struct apart_entry {
-	uint64_t hash_be; /* its more significant half */
+	uint64_t hash_be; /* the more significant half of the key's hash */
 	uint64_t rec;
 };
 static_assert(sizeof(struct apart_entry) == BTREE_CELL_APART + sizeof(uint64_t), "format");
 
-/* NULL if it is not in memory, or not such a leaf. */
+/* Return the leaf at this offset with its entries. NULL: it is not in memory, or does not consist
+ * of struct apart_entry. */
 static const struct btree_node_df *
 apart_leaf(struct heap *heap, uint64_t off, const struct apart_entry **ret_entries)
 {

@@ -1,23 +1,23 @@
 /*
- * B+tree: where keys have changed.
+ * Records in a B+tree where keys have changed.
  *
  * The root record and every node below the root node hold an epoch that is at or above the newest
  * change of every key beneath them. A walk that looks for changes thus leaves out whole subtrees.
  * These epochs only rise. A node that splits gives its epoch to both halves, and two that merge
  * keep the higher one.
  *
- * A node that has the room also says which of its entries have changed since it was last left alone
- * for a while. The walk then reads no others.
+ * A node with enough spare bytes also has a bitmap of the entries that have changed since its last
+ * pause, which is a period without changes. The walk then reads only those entries.
  */
 #define LOG_FACILITY "btree"
 #include <string.h>
 
 #include "store/tree/btree_internal.h"
 
-/* A while is this part of the epoch, which makes some 20 s on the clock. */
+/* A pause is at least epoch >> PAUSE_SHIFT, which is about 20 s. */
 enum { PAUSE_SHIFT = 23, SLOT_BITS = 64 };
 
-/* How much of a btree_changed_df the node has, counted from its end. */
+/* Return how many bytes of a btree_changed_df the node has room for. It stores the last ones. */
 static uint32_t
 kept_bytes(const struct btree_node_df *node)
 {
@@ -164,8 +164,8 @@ enter_child(struct bt_op *op, uint32_t step)
 	return rc == 0 && child->node->nr == 0 ? -DER_CSUM : rc;
 }
 
-/* Put path[step] on its first entry, from position `from` on, that may have changed after the
- * epoch, and enter its child. -DER_NONEXIST. */
+/* Move path[step] to its first entry, from position `from` on, that may have changed after the
+ * epoch, and enter that entry's child. -DER_NONEXIST: there is none. */
 static int
 choose_entry(struct bt_op *op, uint32_t step, uint32_t from, uint64_t after)
 {
@@ -185,8 +185,9 @@ choose_entry(struct bt_op *op, uint32_t step, uint32_t from, uint64_t after)
 	return -DER_NONEXIST;
 }
 
-/* The epoch of a node may be higher than those of all its entries. The path then ends on the last
- * key beneath it, which bounds the work of one call. */
+/* Advance the path to the next key that may have changed after the epoch. The epoch of a node may
+ * be higher than those of all its entries. The path then ends on the last key beneath that node,
+ * which bounds the work of one call. */
 int
 bt_path_skip(struct bt_op *op, uint64_t after)
 {

@@ -1,4 +1,7 @@
-/* B+tree: moving nodes. Only its parent refers to a node, and only its cell to a long key. */
+/*
+ * Moves the nodes of a B+tree when its heap is defragmented (btree_move.h). Each move updates one
+ * pointer: only its parent points to a node, and only one entry of a node to a long key.
+ */
 #include "store/tree/btree_move.h"
 
 #include "store/tree/btree_internal.h"

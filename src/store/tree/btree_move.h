@@ -5,8 +5,9 @@
 #include "store/heap/heap_move.h"
 #include "store/tree/btree.h"
 
-/* Offer the nodes and long keys on the way to a key, which must be in the tree. A call for each key
- * thus offers all that the tree owns. *ret_val_off as for btree_lookup(). */
+/* Call heap_move() for the nodes and separately stored long keys on the path to a key, which must
+ * be in the tree. Calling this for every key thus covers all of the tree's allocations.
+ * *ret_val_off is the offset of the key's value, as in btree_lookup(). */
 int btree_move_path(struct heap_tx *tx, struct btree bt, const struct btree_key *key,
 		    struct heap_mover *mover, uint64_t *ret_val_off);
 

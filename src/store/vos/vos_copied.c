@@ -1,4 +1,4 @@
-/* The stored positions of a resync and of a rebuild (vos_copied.h). */
+/* Stores how far a resync or a rebuild has come, so that it can continue after a restart. */
 #include "store/vos/vos_copied.h"
 
 #include "store/vos/aggregate/vos_trim.h"

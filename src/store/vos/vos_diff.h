@@ -21,7 +21,8 @@ struct vos_difference {
 	uint32_t recx_nr;         /* 0: anything in the dkey may differ */
 };
 
-/* All zeros is the start. It stays valid whatever changes between two calls. */
+/* The position of a diff between two calls. All zeros is the start. It stays valid whatever changes
+ * in the container. */
 struct vos_diff_pos {
 	struct vos_anchor obj;  /* behind the last shard that is done; state 2 is the end */
 	struct vos_anchor dkey; /* within the shard `in` */
@@ -29,11 +30,13 @@ struct vos_diff_pos {
 };
 
 struct vos_diff {
-	uint64_t lo, hi;    /* both must be readable */
-	daos_obj_id_t only; /* not nil: the shards of this object alone */
+	uint64_t lo, hi;    /* the two epochs; both must be readable */
+	daos_obj_id_t only; /* unless nil, compare only this object's shards */
 	const struct vos_order *order;
 	uint32_t budget; /* the call returns after it has looked at about this many keys */
-	/* Neither may yield. fn returns 1 to stop before the difference, or an error. */
+	/* depth() chooses how precisely a shard is compared, and fn() receives each difference.
+	 * fn() returns 0 to go on, 1 to stop before this difference, or an error. Neither may
+	 * yield. */
 	enum vos_diff_depth (*depth)(const struct vos_oid *oid, void *arg);
 	int (*fn)(const struct vos_difference *d, void *arg);
 	void *arg;
@@ -41,8 +44,8 @@ struct vos_diff {
 
 /*
  * Report every place at which a read at lo and a read at hi can differ. It may report a place that
- * was written without a change, and may report one twice. Unlike vos_changes() it works below an
- * aggregation. -DER_TX_RESTART: lo or hi cannot be read any more.
+ * was written without a change, and may report one twice. Unlike vos_changes(), it also works for
+ * epochs that aggregation has passed. -DER_TX_RESTART: lo or hi cannot be read any more.
  */
 int co_fn vos_diff(struct vos_cont *cont, const struct vos_diff *diff, struct vos_diff_pos *pos);
 

@@ -1,8 +1,8 @@
 /*
- * The size of a pool's log on one target.
+ * The size of a pool's write-ahead log on one target.
  *
- * Every pool has a base log beside its metadata tier. A large pool's log has an extension, which
- * never takes space that another pool could have had.
+ * Every pool has a base log of up to VOS_LOG_BASE_MAX, in addition to its metadata tier. The rest
+ * of a larger log is its extension, which never takes space that another pool could have had.
  */
 #ifndef STORE_VOS_LOG_SIZE_H
 #define STORE_VOS_LOG_SIZE_H
@@ -11,14 +11,14 @@
 
 enum {
 	VOS_LOG_BASE_MAX = 32 << 20,
-	VOS_LOG_MAX = 512 << 20, /* bounds the replay */
-	VOS_LOG_TIER_PART = 64,  /* the whole log is one part in so many of the metadata tier */
+	VOS_LOG_MAX = 512 << 20, /* this bounds the time of a replay */
+	VOS_LOG_TIER_PART = 64,  /* the metadata tier is this many times the whole log */
 };
 
 /* Where the space for the extension comes from. */
 enum vos_log_room {
-	VOS_LOG_NO_ROOM,
-	VOS_LOG_FROM_TIER, /* the heap is on the same device, and is smaller by as much */
+	VOS_LOG_NO_ROOM,   /* nowhere, so the log has no extension */
+	VOS_LOG_FROM_TIER, /* the heap shares the log's device, and shrinks by as much */
 	VOS_LOG_SPARE,     /* the log's device has space to spare */
 };
 
@@ -29,7 +29,8 @@ vos_log_extension(uint64_t log_bytes)
 	return log_bytes > VOS_LOG_BASE_MAX ? log_bytes - VOS_LOG_BASE_MAX : 0;
 }
 
-/* Returns the extension for a new pool. It has whole MiB, in which drives are allocated. */
+/* Return the extension for a new pool. It is a whole number of MiB, the unit in which drives are
+ * allocated. */
 static inline uint64_t
 vos_log_extension_for(uint64_t scm_bytes)
 {

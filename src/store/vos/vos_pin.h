@@ -1,10 +1,14 @@
-/* Pinning the versions of a snapshot. README.md, "Pinned versions". */
+/*
+ * Pins the versions that a snapshot reads, so that aggregation keeps them. README.md, "Pinned
+ * versions", explains why erasure-coded objects need that.
+ */
 #ifndef STORE_VOS_PIN_H
 #define STORE_VOS_PIN_H
 
 #include "store/vos/vos.h"
 
-/* In iod_flags of an update of an array: VOS_HOLD_WRITTEN for this iod. It may be prepared. */
+/* A flag in the iod_flags of an array's update: pin what this iod writes, as VOS_HOLD_WRITTEN does.
+ * Unlike that flag, it also works in prepared updates. */
 #define VOS_IOD_PINNED (1ull << 31)
 
 enum vos_pin_flag {
@@ -19,7 +23,8 @@ enum vos_pin_flag {
 int co_fn vos_pin(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
 		  uint32_t flags);
 
-/* A version that directly follows the one that a read finds. */
+/* A question for vos_successor_find(). A successor is the version that directly follows the one
+ * that a read finds. The first three fields limit which versions count. */
 struct vos_successor {
 	uint64_t older_to; /* the highest epoch of the version that is read */
 	uint64_t until;    /* the highest epoch of its successor */

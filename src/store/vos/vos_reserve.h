@@ -1,13 +1,18 @@
-/* The reserve of a pool's heap (README.md, "Space"). */
+/*
+ * The reserve is the part of a pool's heap that ordinary updates must leave free (README.md,
+ * "Space").
+ */
 #ifndef STORE_VOS_RESERVE_H
 #define STORE_VOS_RESERVE_H
 
 #include "store/vos/vos.h"
 
-/* Is only the third left that must stay for what gives space back? */
+/* Tell whether only a third of the reserve is left. That third is kept for operations that free
+ * space. */
 bool vos_pool_reserve_is_scarce(const struct vos_pool *pool);
 
-/* While it is on, vos_copy_begin() may fill the heap up to its half. It is only in memory. */
+/* Allow or forbid overflow. While it is allowed, vos_copy_begin() may fill up to half of the heap
+ * with values that belong in the bulk tier. The setting is not stored. */
 void vos_pool_overflow_set(struct vos_pool *pool, bool on);
 /* vos_update_begin() for a version that this member has missed. If the pool may overflow, values
  * for which the bulk tier has no room go to the heap. */

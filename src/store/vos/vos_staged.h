@@ -11,8 +11,8 @@
 #include "store/vos/vos.h"
 
 struct vos_staged {
-	/* The caller sets these two. dropped() is called when the update has been cancelled. */
-	uint64_t owner; /* not 0 */
+	/* The caller sets these two. The pool calls dropped() when it has cancelled the update. */
+	uint64_t owner; /* a key for vos_staged_drop(); not 0 */
 	void (*dropped)(struct vos_staged *staged);
 
 	struct list link; /* in its pool, oldest first */

@@ -1,5 +1,5 @@
 /*
- * The order in which jobs append to the logs of a target whose device is busy.
+ * Decides in which order jobs append to a target's write-ahead logs while their device is busy.
  *
  * A log is written in order, so a record waits for all earlier ones. While several jobs use the
  * device, only a window of bytes may therefore be unwritten, and further writers wait in fair order
@@ -21,7 +21,7 @@ enum {
 	DOUBT_NR = 16,
 	HIGHER_NR = 4,
 	FAR_TIMES = 8,
-	OVERTAKEN_NR = 3 * WAL_WRITER_NR, /* batches */
+	OVERTAKEN_NR = 3 * WAL_WRITER_NR, /* counted in batches; see window_await() */
 };
 
 static uint64_t
@@ -44,15 +44,16 @@ writing_bytes(const struct dev_logs *t)
 	return bytes;
 }
 
-/* How many whole windows do the logs fill that are being written, and `bytes` more? */
+/* Return how many whole windows are filled by the unwritten bytes of the active logs, plus `bytes`.
+ * While a sample is due, the window is one byte. */
 static uint64_t
 windows_filled(const struct dev_logs *t, uint64_t bytes)
 {
 	return (writing_bytes(t) + bytes) / (t->slow_nr >= SAMPLE_NR ? 1 : t->window);
 }
 
-/* Records that take no turns, such as deletions, can keep the window full for ever. The waiting
- * writers then get as much room as those records have. */
+/* Wait until the window has room. Records that take no turns, such as deletions, can keep it full
+ * for ever. So after OVERTAKEN_NR batches, the window grows to twice what is being written. */
 static void co_fn
 window_await(const struct wal *wal, struct dev_logs *t)
 {
@@ -74,8 +75,8 @@ wal_turn_begin(struct wal *wal, uint64_t cost)
 
 	if (!dev_queue_use(wal->dev->queue) || fair_class_of(fair_self()) == FAIR_SYSTEM)
 		return false;
-	/* A user without a backlog is absent whenever the window opens, and may exceed it instead.
-	 */
+	/* A user with one request at a time is never waiting when the window opens. It may
+	 * therefore exceed the window instead. */
 	if (!fair_is_background(fair_self()) &&
 	    !fair_has(&wal->turn.waiters, fair_prefix(fair_self(), FAIR_USER)) &&
 	    windows_filled(t, wal->writing_nr == 0 ? unwritten_bytes(wal) : 0) < 2)
@@ -100,8 +101,8 @@ wal_turn_writing(struct wal *wal)
 	return alone;
 }
 
-/* A sample may have waited behind a checkpoint, so one that differs is soon checked. The estimate
- * rises only to the least of several samples. */
+/* Update the time that a batch takes alone. A sample may have waited behind a checkpoint, so one
+ * that differs is soon repeated. The estimate rises only to the least of several samples. */
 static void
 sample_take(struct dev_logs *t, uint64_t took_ns)
 {

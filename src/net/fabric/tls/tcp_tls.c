@@ -1,4 +1,8 @@
-/* The keys and the start of a connection with TLS; see tcp_tls.h. */
+/*
+ * Starts and ends TLS on a TCP connection. It chooses the pre-shared key, decides from the first
+ * byte whether an accepted connection is encrypted, and drives the handshake. A local socket is not
+ * encrypted; there the server only proves that it has the key. tcp_tls.h has the design.
+ */
 #define LOG_FACILITY "net"
 
 #include "net/fabric/tls/tcp_tls.h"
@@ -18,7 +22,7 @@
 
 enum {
 	ALERT_INSUFFICIENT_SECURITY = 71,
-	RETRY_NS = 100000000, /* after a failed handshake */
+	RETRY_NS = 100000000, /* the pause after a failed handshake */
 };
 
 /* --- keys --- */
@@ -57,7 +61,8 @@ tcp_net_set_client_key(struct net *net, const struct fabric_key *key)
 	pthread_mutex_unlock(&keys->lock);
 }
 
-/* called: the engine at which the connection ends, or NULL if it ends at a client. */
+/* Bind the key to the end of the connection that was called. `called` is the address of that
+ * engine, or NULL if the connection ends at a client. */
 static bool
 key_bind(struct fabric_key *key, const union ip_addr *called)
 {
@@ -150,7 +155,8 @@ tcp_proof_send(const struct tcp_ep *ep, int fd)
 	       send(fd, proof, sizeof(proof), MSG_NOSIGNAL | MSG_DONTWAIT) == sizeof(proof);
 }
 
-/* The server has sent it in one piece. */
+/* Read and check the server's proof, which it has sent in one piece. Returns false if the
+ * connection was closed. */
 static bool
 proof_take(struct tcp_conn *conn)
 {
@@ -195,7 +201,8 @@ tcp_tls_handshake(struct tcp_conn *conn, const uint8_t *record, size_t len)
 	tcp_conn_bad(conn, text);
 }
 
-/* leads: this side is the client of the handshake, and names its key. */
+/* Set up TLS for the connection. With `leads`, this side is the client of the handshake, and names
+ * its key. Returns false on failure. */
 static bool
 tls_begin(struct tcp_conn *conn, bool leads)
 {

@@ -46,11 +46,11 @@ bool tcp_challenge_make(const struct tcp_ep *ep, const union ip_addr *to,
 /* Answer the challenge of a socket that was just accepted. */
 bool tcp_proof_send(const struct tcp_ep *ep, int fd);
 
-/* Begin TLS, if it is needed or `insists`, on a connection that this side has made and not yet
- * used. After an error the caller closes it. */
+/* Begin TLS on a new, unused connection that this side has made, if the peer needs it or `insists`
+ * is set. After an error the caller closes the connection. */
 int tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer, bool insists);
-/* Decide from its first bytes whether a connection with conn->undecided uses TLS, or has its proof.
- * False: there is nothing to read. */
+/* Read the first bytes of a connection with conn->undecided, and decide whether it uses TLS, or has
+ * the proof for its challenge. Returns false if there is nothing to read. */
 bool tcp_tls_decide(struct tcp_conn *conn);
 void tcp_tls_lost(struct tcp_conn *conn);
 void tcp_tls_free(struct tcp_tls *tls);
@@ -59,16 +59,18 @@ void tcp_tls_ep_init(struct tcp_ep *ep);
 void tcp_tls_ep_fini(struct tcp_ep *ep);
 /* Go on with the connections for which a worker has sealed or opened records. Returns how many. */
 uint32_t tcp_tls_poll(struct tcp_ep *ep);
-/* False: a connection was waiting for a worker, which has finished now. */
+/* Prepare for the loop's sleep. Returns false if a connection was waiting for a worker that has
+ * finished now. */
 bool tcp_tls_prepare_sleep(struct tcp_ep *ep);
 
 /* The rest is for connections with conn->tls. */
 
-/* As tcp_conn_read(). */
+/* Read and decrypt, as tcp_conn_read() does for a plain connection. */
 uint32_t tcp_tls_read(struct tcp_conn *conn);
-/* As tcp_stream_write(), after tcp_tls_flush() has returned true. It may keep encrypted bytes.
- * Workers may read the bytes beyond those that it has taken, so those must not move or change until
- * tcp_tls_finish_sealing(). 0: the connection will be flushed again when they are sealed. */
+/* Encrypt and write, like tcp_stream_write(). Call it only after tcp_tls_flush() has returned true.
+ * It may keep encrypted bytes that the socket has not taken. Workers may also read the caller's
+ * bytes beyond the returned count, so those must not move or change until tcp_tls_finish_sealing().
+ * 0: the connection will be flushed again when workers have encrypted them. */
 ssize_t tcp_tls_write(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr);
 /* Send the bytes that were kept. False: no blocks can be written now, and the connection will be
  * flushed again when that changes. */
@@ -77,7 +79,8 @@ bool tcp_tls_idle(const struct tcp_conn *conn);
 /* Wait until no worker reads the connection's queue. Returns how many more of its bytes have been
  * taken. It may close the connection. */
 size_t tcp_tls_finish_sealing(struct tcp_conn *conn);
-/* Wait until no worker writes to the payload's place, and erase what its owner has not heard of. */
+/* Wait until no worker is decrypting into a payload's destination, and erase the bytes there that
+ * its owner has not been told of. */
 void tcp_tls_erase_unreported(struct tcp_conn *conn);
 /* Take all memory back from the workers, before the owners hear that the connection is closed. */
 void tcp_tls_close(struct tcp_conn *conn);

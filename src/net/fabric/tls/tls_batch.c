@@ -1,10 +1,11 @@
 /*
- * Batches of records for the workers of a long call (runtime/workers.h).
+ * Hands the TLS records of a long call to worker threads (runtime/workers.h) in batches, so that
+ * several cores encrypt or decrypt them.
  *
  * The sequence numbers of records are known in advance, so each batch has its own copy of the
- * cipher. The loop keeps the socket and all state of the connection, and takes the batches back in
- * the order of the stream. It needs no message from a worker: it looks at each poll, and before it
- * sleeps it waits for a job that holds up a connection.
+ * cipher. The event loop keeps the socket and all state of the connection, and takes the batches
+ * back in the order of the stream. It needs no message from a worker: it looks at each poll, and
+ * before it sleeps it waits for a job that holds up a connection.
  */
 #include <stdlib.h>
 

@@ -1,4 +1,8 @@
-/* See tls_handshake.h. */
+/*
+ * Runs the handshake of TLS 1.3 with a pre-shared key (tls_handshake.h). It uses GnuTLS, which is
+ * loaded at the first use. GnuTLS does only the handshake. This file takes the traffic secrets from
+ * it, and sets up the ciphers with which the fabric seals and opens the records itself.
+ */
 #define LOG_FACILITY "net"
 
 #include "net/fabric/tls/tls_handshake.h"
@@ -48,7 +52,8 @@ enum { MESSAGE_MAX = 8192 };
 #define POINTER(name) __typeof__(gnutls_##name) *(name);
 #define ROW(name)     {"gnutls_" #name, (void **)&lib.name},
 
-/* Written once, and kept for the life of the process. */
+/* The functions of GnuTLS, and the objects that all handshakes share. They are set once, and kept
+ * for the life of the process. */
 static struct {
 	SYMBOLS(POINTER)
 	gnutls_priority_t priorities;
@@ -98,7 +103,8 @@ on_push(gnutls_transport_ptr_t arg, const void *buf, size_t len)
 	return -1;
 }
 
-/* This also replaces the library's own function, which would write to $SSLKEYLOGFILE. */
+/* Keep the traffic secrets, which GnuTLS reports through its key log. This also replaces the
+ * library's own function, which would write them to $SSLKEYLOGFILE. */
 static int
 on_secret(gnutls_session_t session, const char *label, const gnutls_datum_t *secret)
 {

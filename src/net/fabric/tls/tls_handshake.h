@@ -14,9 +14,10 @@
 struct tls_handshake;
 
 struct tls_handshake_ops {
-	/* Bytes for the peer. False: no memory. */
+	/* Send bytes to the peer. Returns false without memory. */
 	bool (*send)(void *arg, const void *bytes, size_t len);
-	/* The accepting side finds the key with the name key->name. False: there is none. */
+	/* On the accepting side: find the key with the name key->name. Returns false if there is
+	 * none. */
 	bool (*find_key)(void *arg, struct fabric_key *key);
 };
 
@@ -29,8 +30,9 @@ struct tls_handshake *tls_handshake_create(const struct fabric_key *key,
 					   const struct tls_handshake_ops *ops, void *arg);
 void tls_handshake_destroy(struct tls_handshake *hs);
 /*
- * Go on with one record of the peer. The connecting side starts with len 0. Returns 0 at the end,
- * when *rx and *tx are ready; -DER_INPROGRESS; or -DER_NO_PERM with a few words in *ret_why.
+ * Process one record from the peer. The connecting side starts with len 0. Returns 0 when the
+ * handshake is complete and *rx and *tx are ready, or -DER_INPROGRESS before that. After
+ * -DER_NO_PERM, *ret_why has the reason in a few words.
  */
 int tls_handshake_step(struct tls_handshake *hs, const uint8_t *record, size_t len,
 		       struct tls_cipher *rx, struct tls_cipher *tx, const char **ret_why);

@@ -1,4 +1,7 @@
-/* What the files behind tcp_tls.h share. */
+/*
+ * The state of a TLS connection, which the files behind tcp_tls.h share. To seal a record is to
+ * encrypt it, and to open it is to decrypt and verify it. Worker threads may do both, in batches.
+ */
 #ifndef NET_FABRIC_TLS_INTERNAL_H
 #define NET_FABRIC_TLS_INTERNAL_H
 
@@ -6,10 +9,10 @@
 #include "net/fabric/tls/tls_record.h"
 #include "runtime/workers.h"
 
-/* Full records in one system call. The peer decrypts them while this side goes on. */
+/* How many full records one system call sends. The peer decrypts them while this side goes on. */
 constexpr size_t TLS_BATCH_RECORDS = 8;
 constexpr size_t TLS_BATCH_BYTES = (TLS_BATCH_RECORDS + 2) * TLS_RECORD_MAX;
-/* For fewer records, waking a worker costs as much as their cipher. */
+/* The fewest records for a worker. With fewer, waking it costs as much as encrypting them. */
 constexpr size_t TLS_JOB_RECORDS_MIN = 2;
 
 constexpr uint8_t TLS_KEY_UPDATE = 24; /* the type of that message */
@@ -18,7 +21,7 @@ constexpr size_t TLS_KEY_UPDATE_BYTES = 5;
 /* The records of one system call, of which some may be short. */
 struct tls_records {
 	uint32_t nr;
-	size_t plain_len; /* of all */
+	size_t plain_len; /* the plaintext bytes of all records */
 	uint16_t plain_lens[2 * TLS_BATCH_RECORDS];
 };
 
@@ -28,7 +31,7 @@ struct tls_batch {
 	struct workers_job job;
 	struct tls_cipher cipher; /* a copy of the connection's, at the first record */
 	struct tls_records records;
-	struct iovec plain[TCP_TX_IOV]; /* the owner's memory */
+	struct iovec plain[TCP_TX_IOV]; /* the plaintext, in the memory of the message's owner */
 	uint32_t plain_nr;              /* 0: that memory must not be touched again */
 	uint8_t *buf;                   /* of TLS_BATCH_BYTES */
 	const uint8_t *first;           /* the first record to open, in buf */
@@ -76,7 +79,7 @@ void tls_queue_init(struct tls_queue *q, struct tcp_conn *conn);
 /* Append an empty batch, or return nullptr if the caller must do without a worker. The caller fills
  * it and calls tls_batch_start(). */
 [[nodiscard]] struct tls_batch *tls_batch_add(struct tls_queue *q);
-/* Give the last batch to a worker, and step the connection's cipher over its records. */
+/* Give the last batch to a worker, and advance the connection's cipher past its records. */
 void tls_batch_start(struct tls_queue *q, struct tls_batch *batch, struct tls_cipher *cipher,
 		     workers_fn_t fn);
 /* Return the first batch if its job has ended, else nullptr. */

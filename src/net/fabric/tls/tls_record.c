@@ -1,4 +1,7 @@
-/* See tls_record.h. */
+/*
+ * Encrypts and decrypts the records of TLS 1.3, and derives their keys (tls_record.h). The section
+ * numbers are those of RFC 8446.
+ */
 #include "net/fabric/tls/tls_record.h"
 
 #include <assert.h>
@@ -74,8 +77,8 @@ tls_cipher_fini(struct tls_cipher *c)
 	OPENSSL_cleanse(c, sizeof(*c));
 }
 
-/* The processor's own prefetching stops at the end of a page, and the cipher would wait there. This
- * starts it on each page of a piece, and on the page behind. */
+/* Prefetch the first lines of each page of a piece, and of the page after it. The processor's own
+ * prefetching stops at the end of a page, and the cipher would wait there. */
 static void
 pages_prefetch(const void *piece, size_t len)
 {
@@ -88,7 +91,7 @@ pages_prefetch(const void *piece, size_t len)
 			__builtin_prefetch(page + off + line * CACHE_LINE, 0, 2);
 }
 
-/* The nonce of section 5.3, and the record's header as additional data. */
+/* Begin a record, with the nonce of section 5.3, and with its header as additional data. */
 static bool
 record_begin(struct tls_cipher *c, const uint8_t *head)
 {
@@ -140,7 +143,8 @@ decrypt_to_places(struct tls_cipher *c, const uint8_t *in, size_t len, struct io
 	return true;
 }
 
-/* The last byte that is not zero is the type (section 5.4). */
+/* Remove the padding of a plaintext. Its last byte that is not zero is the record's type (section
+ * 5.4). */
 static bool
 padding_remove(const uint8_t *plain, size_t len, struct tls_content *ret_content)
 {

@@ -48,7 +48,7 @@ struct tls_cipher {
 struct tls_content {
 	enum tls_type type;
 	size_t len;
-	size_t placed; /* the first bytes, which are in the places; 0 unless the type is TLS_DATA */
+	size_t placed; /* how many of the first bytes went to `places`; 0 unless TLS_DATA */
 };
 
 /* Return the bytes of the record that starts with these TLS_HEAD bytes. */
@@ -72,10 +72,10 @@ void tls_cipher_fini(struct tls_cipher *c);
 [[nodiscard]] bool tls_seal(struct tls_cipher *c, enum tls_type type, struct iov_iter *plain,
 			    size_t len, uint8_t *record);
 /*
- * Decrypt and verify a record. Its first bytes may go to the places, and each other byte is at its
- * offset in rest, which has room for TLS_RECORD_MAX bytes. False: the peer did not send this
- * record, or not at this point of the stream. Beyond what was placed, the places are unchanged or
- * zero.
+ * Decrypt and verify a record. The first bytes of its plaintext may go directly to `places`. Each
+ * other byte is at its offset in `rest`, which has room for TLS_RECORD_MAX bytes. Returns false if
+ * the peer did not send this record, or not at this point of the stream. Beyond
+ * ret_content->placed, the places are unchanged or zero.
  */
 [[nodiscard]] bool tls_open(struct tls_cipher *c, const uint8_t *record, const struct iovec *places,
 			    uint32_t place_nr, uint8_t *rest, struct tls_content *ret_content);

@@ -1,5 +1,5 @@
 /*
- * Receiving records.
+ * Receives TLS records, and opens them, which means to decrypt and verify them.
  *
  * The connections of an endpoint read into one buffer, and keep a copy only of the bytes that must
  * wait. A record that continues a payload or a message is decrypted straight to its place. Nobody
@@ -60,7 +60,8 @@ record_take(struct tcp_conn *conn, const uint8_t *record)
 
 /* --- workers --- */
 
-/* A server pads no record, so a full one has TLS_PLAIN_MAX bytes of the payload. */
+/* Open the records of a batch, on a worker thread. A server pads no record, so a full one has
+ * TLS_PLAIN_MAX bytes of the payload. */
 static void
 open_job(void *arg)
 {
@@ -106,7 +107,8 @@ job_start(struct tcp_conn *conn, uint8_t *records, size_t len)
 	if (place.iov_len == 0)
 		return 0;
 	nr = full_records(records, len, place.iov_len - q->plain_len);
-	/* Behind other batches, even one record need not wait for them. */
+	/* If earlier batches are under way, even a single record goes to a worker, so that it need
+	 * not wait for them. */
 	if (nr < (q->nr > 0 ? 1 : TLS_JOB_RECORDS_MIN))
 		return 0;
 	batch = tls_batch_add(q);

@@ -1,12 +1,14 @@
 /*
- * Sending records.
+ * Seals the bytes of a connection into TLS records, which means to encrypt and authenticate them,
+ * and sends those.
  *
  * The cipher reads the pieces of the queued blocks where they are. Without workers it writes to a
  * buffer that all connections of the endpoint share, and only bytes that the socket does not take
  * are copied.
  *
- * Workers seal the bytes behind each other's. Those bytes stay in the connection's queue until
- * their batch has ended, so no owner hears that its memory is free while a worker reads it.
+ * With worker threads, each batch seals the bytes that follow those of the batch before. Those
+ * bytes stay in the connection's queue until their batch has ended, so no owner hears that its
+ * memory is free while a worker reads it.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -69,8 +71,9 @@ tcp_tls_flush(struct tcp_conn *conn)
 	return tls->handshake == nullptr;
 }
 
-/* Records are a little longer than a whole number of segments. If more will follow, the kernel
- * holds that end back instead of sending a tiny segment. False: the connection must end. */
+/* Send sealed records, and keep what the socket does not take. Records are a little longer than a
+ * whole number of segments. If more will follow, the kernel holds that end back instead of sending
+ * a tiny segment. False: the connection must end. */
 static bool
 records_send(struct tcp_conn *conn, const uint8_t *records, size_t len, bool more_follows)
 {
@@ -83,8 +86,8 @@ records_send(struct tcp_conn *conn, const uint8_t *records, size_t len, bool mor
 
 /* --- sealing --- */
 
-/* A payload begins a record, so that the receiver knows its place before it decrypts any of it. A
- * shorter one is copied in less time than another record takes. */
+/* A payload of at least this size begins a new record, so that the receiver knows its place before
+ * it decrypts any of it. A shorter payload is copied in less time than another record takes. */
 constexpr size_t OWN_RECORD_BYTES = 4 * TLS_PLAIN_MAX;
 
 /* Step over the bytes of the next record, and return how many they are. */

@@ -1,5 +1,5 @@
 /*
- * Making and ending connections.
+ * Makes and ends the RDMA connections of an endpoint.
  *
  * Two endpoints have one reliable connection, which either of them may make. If both try at once,
  * the attempt of the one with the greater address goes on. This file creates the queue pairs and
@@ -19,10 +19,12 @@
 
 enum {
 	RESOLVE_MS = 2000,
-	RETRIES = 7,        /* the most; for a receiver that is not ready, it means no limit */
-	RNR_PAUSE = 12,     /* 0.64 ms before such a retry; the default is 655 ms */
-	CROSSING_MS = 1000, /* how late the request that has lost may arrive */
-	POLL_MS = 10,       /* between polls of closed connections */
+	/* The highest number of retries. For a receiver that is not ready, it means no limit. */
+	RETRIES = 7,
+	RNR_PAUSE = 12, /* 0.64 ms before such a retry; the default is 655 ms */
+	/* When both ends connect at once, the request that has lost may arrive this late. */
+	CROSSING_MS = 1000,
+	POLL_MS = 10, /* between polls of closed connections */
 	SETTLE_MAX_MS =
 	    1000, /* for an adapter that has failed, or does not report its last request */
 	EVENT_BATCH = 64,
@@ -128,7 +130,8 @@ conn_fail(struct verbs_conn *conn)
 	verbs_conn_close(conn, !conn->checking);
 }
 
-/* A queue pair that is destroyed earlier takes the shared buffer that it is filling with it. */
+/* Mark the closed connections whose queue pair may be destroyed, because it receives nothing more.
+ * One that is destroyed earlier loses the shared receive buffer that it is filling. */
 void
 verbs_conns_settle(struct verbs_ep *ep)
 {
@@ -186,7 +189,8 @@ at_most(uint8_t wanted, int possible)
 	return wanted < possible ? wanted : (uint8_t)possible;
 }
 
-/* With the parameters that the connection manager has negotiated. */
+/* Move the queue pair into the state in which it can send, with the parameters that the connection
+ * manager has negotiated. */
 static int
 qp_start(struct verbs_conn *conn)
 {
@@ -296,7 +300,7 @@ acceptance_take(struct verbs_conn *conn, const uint8_t *bytes, size_t len)
 
 /* --- accepting --- */
 
-/* As RxM orders them: by their bytes on the wire. */
+/* Compare two addresses as libfabric's RxM does, by their bytes on the wire. */
 static int
 addr_compare(const union ip_addr *a, const union ip_addr *b)
 {
@@ -307,8 +311,9 @@ addr_compare(const union ip_addr *a, const union ip_addr *b)
 	return order != 0 ? order : ip_port(a) - ip_port(b);
 }
 
-/* A request has come from the other end of `old`. An endpoint that asks long after it had a
- * connection has lost that one. */
+/* A request has come from the other end of the connection `old`. Return whether `old` stays, so
+ * that the request is refused. An endpoint that asks long after it had a connection has lost that
+ * one. */
 static bool
 old_prevails(const struct verbs_conn *old, const struct verbs_hello *hello)
 {
@@ -407,7 +412,8 @@ conn_event(struct verbs_conn *conn, enum rdma_cm_event_type type, const uint8_t 
 			rc = -DER_UNREACH;
 		break;
 	default:
-		/* Its last messages count. The connection outlives this turn in any case. */
+		/* Deliver the connection's last messages first. It is not freed in this turn of the
+		 * loop in any case. */
 		(void)verbs_cq_drain(conn->ep, conn->ep->cq_depth);
 		rc = -DER_UNREACH;
 		break;
@@ -416,7 +422,8 @@ conn_event(struct verbs_conn *conn, enum rdma_cm_event_type type, const uint8_t 
 		conn_fail(conn);
 }
 
-/* An identifier cannot be destroyed before its event is acknowledged, which frees the event. */
+/* Copy the event and acknowledge it before handling it. An identifier cannot be destroyed before
+ * its event is acknowledged, and acknowledging frees the event. */
 static void
 event_take(struct verbs_ep *ep, struct rdma_cm_event *event)
 {

@@ -1,4 +1,7 @@
-/* An endpoint: its queues and buffers, polling, and sleeping. */
+/*
+ * Opens and closes an endpoint of the verbs fabric, with its queues and buffers. It also connects
+ * the endpoint to its thread's event loop, which polls it and sleeps on it.
+ */
 #define LOG_FACILITY "net"
 
 #include <errno.h>
@@ -13,7 +16,8 @@ enum {
 	BACKLOG = 1024,
 };
 
-/* Numbers of buffers. A pool starts with one slab. */
+/* How many buffers an endpoint has for receiving, for sending, and for staging, which is copying
+ * the data of a transfer. A pool of buffers starts with one slab, and grows up to its maximum. */
 struct sizes {
 	uint32_t rx;
 	uint32_t tx_slab, tx_max;
@@ -27,7 +31,8 @@ static const struct sizes client_sizes = {.rx = 64, .tx_slab = 32, .tx_max = 32,
 /* Just enough for the longest message. */
 static const struct sizes least_sizes = {.rx = 4, .tx_slab = 4, .tx_max = 4, .send_depth = 4};
 
-/* Once the buffers of its threads fill a quarter of the limit, a client saves memory. */
+/* Choose the numbers of buffers for an endpoint. Once the buffers of a client's threads fill a
+ * quarter of the limit on locked memory, further threads get the fewest. */
 static const struct sizes *
 sizes_for(const struct verbs_ep *ep)
 {
@@ -88,7 +93,8 @@ ep_prepare_sleep(struct xs_source *src)
 	return verbs_cq_fetch(ep) == 0;
 }
 
-/* Its descriptor wakes the loop, and ep_poll() reads it. */
+/* This source does nothing. Its descriptor only wakes the loop, and ep_poll() reads the connection
+ * manager's events. */
 static uint32_t
 cm_poll(struct xs_source *src)
 {
@@ -183,7 +189,8 @@ static const struct fab_ops verbs_ops = {
 
 /* --- opening --- */
 
-/* Every work request has a buffer, so the completion queue cannot overflow. */
+/* Create the endpoint's queues. Every work request has a buffer, so a completion queue with one
+ * entry for each buffer cannot overflow. */
 static int
 queues_open(struct verbs_ep *ep)
 {

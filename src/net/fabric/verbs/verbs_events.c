@@ -1,5 +1,5 @@
 /*
- * The asynchronous events of the adapter, see ibv_get_async_event(3).
+ * Reads and logs the asynchronous events of the RDMA adapter, see ibv_get_async_event(3).
  *
  * A process has one queue of them, so no thread sleeps on it: every event would wake all threads.
  * Each failure closes a connection, and the timer that follows reads the queue.
@@ -20,7 +20,8 @@ event_take(const struct verbs_net *net, const struct ibv_async_event *event)
 
 	switch (event->event_type) {
 	case IBV_EVENT_QP_LAST_WQE_REACHED:
-		/* Its thread cannot destroy the connection before the event is acknowledged. */
+		/* The connection is still valid here, because its thread cannot destroy it before
+		 * the event is acknowledged. */
 		((struct verbs_conn *)event->element.qp->qp_context)->receives = false;
 		break;
 	case IBV_EVENT_PORT_ERR:

@@ -27,13 +27,13 @@
 #include "runtime/pinnable.h"
 
 enum {
-	VERBS_STAGE_BYTES = 1 << 20, /* the longest transfer */
+	VERBS_STAGE_BYTES = 1 << 20, /* of a staging buffer, and so the longest transfer */
 	VERBS_CONN_RMA_MAX = 8,      /* transfers posted to one connection */
-	VERBS_SGE_MAX = 6,           /* pieces of a transfer in place */
+	VERBS_SGE_MAX = 6,           /* the most pieces of a transfer without a copy */
 	VERBS_CQ_BATCH = 32,
-	VERBS_SERVED_AUTO = 1 << 17, /* of an engine */
+	VERBS_SERVED_AUTO = 1 << 17, /* the default bound on an engine's connections */
 	VERBS_IDLE_MS = 30000,
-	VERBS_CONNS_AUTO = 8192, /* of a client; they take no descriptors */
+	VERBS_CONNS_AUTO = 8192, /* the same for a client; they take no descriptors */
 };
 
 /* clang-format off */
@@ -62,7 +62,7 @@ struct verbs_port {
 	struct rdma_cm_id *id;
 };
 
-/* Shared by the threads of a process. */
+/* The network on one adapter, which the threads of a process share. */
 struct verbs_net {
 	struct net net;
 	struct verbs_lib lib;
@@ -71,17 +71,21 @@ struct verbs_net {
 	struct ibv_context *context;
 	struct ibv_device_attr device;
 	uint32_t fork_gen;
-	int tos; /* the type of service of connections; -1 = the kernel's default */
+	int tos; /* the type of service of connections; -1: the kernel's default */
 
-	uint64_t lock_max; /* bytes that the process may lock */
-	_Atomic uint64_t pool_bytes;
-	_Atomic uint64_t exposed_bytes;
-	_Atomic uint64_t exposed_ns; /* when that last changed */
+	uint64_t lock_max;              /* bytes that the process may lock */
+	_Atomic uint64_t pool_bytes;    /* locked by the pools of buffers */
+	_Atomic uint64_t exposed_bytes; /* locked by registrations that are open to peers */
+	_Atomic uint64_t exposed_ns;    /* when that last changed */
 
-	uint32_t conn_max; /* these three concern the bounded endpoints; 0 = no bound */
+	/* The bound on the connections of all endpoints with `bounded`, or 0 for none. The next two
+	 * count those connections and endpoints. */
+	uint32_t conn_max;
 	_Atomic uint32_t conn_nr;
 	_Atomic uint32_t ep_nr;
-	uint32_t served_max; /* the other endpoints have equal shares of it; 0 = no bound */
+	/* The bound on the connections of all other endpoints, or 0 for none. Each gets an equal
+	 * share. */
+	uint32_t served_max;
 	_Atomic uint32_t server_nr;
 	uint64_t idle_ns;
 };
@@ -107,8 +111,9 @@ struct verbs_buf {
 	struct verbs_pool *pool;
 	uint8_t *mem;
 	uint32_t lkey;
-	struct fab_tx *tx;   /* ends with this request, or NULL */
-	struct fab_rma *rma; /* likewise */
+	struct fab_tx *tx;   /* the message that ends with this request, or NULL */
+	struct fab_rma *rma; /* the transfer that ends with this request, or NULL */
+	/* The registered memory of a transfer without a copy, which leaves `mem` unused. */
 	struct verbs_unit
 	    *units[VERBS_SGE_MAX]; /* of a transfer in place, which leaves mem unused */
 	uint32_t unit_nr;
@@ -144,11 +149,11 @@ struct verbs_conn {
 	enum verbs_state state;
 	bool indexed;  /* false once closed, and for the accepting end of a connection to itself */
 	bool lost;     /* closed, and the owner is still to be told */
-	bool checking; /* a message waits until the events say whether it is still open */
+	bool checking; /* a message waits until the events show that it is still open */
 	bool used;     /* it has carried a message */
 	uint64_t used_ns;
 	uint64_t serial;
-	uint64_t since_ns; /* in this state */
+	uint64_t since_ns; /* when it entered this state */
 	struct rdma_cm_id *id;
 	struct ibv_qp *qp;
 	atomic_bool receives; /* qp may still take a receive buffer; any thread clears this */
@@ -156,8 +161,9 @@ struct verbs_conn {
 
 	struct list posted; /* verbs_buf, in the order of their completions */
 	uint32_t posted_nr;
-	uint32_t rma_nr;      /* among them */
-	uint64_t progress_ns; /* the last completion, or the first request after none */
+	uint32_t rma_nr; /* how many of those are transfers */
+	/* When the last request completed, or when one was posted to the idle connection. */
+	uint64_t progress_ns;
 	uint64_t msg_nr;
 	struct verbs_msg *partial;
 };
@@ -167,13 +173,13 @@ struct fab_peer {
 	struct list lookup_link; /* in ep->lookups if lookup_fd is open */
 	void *arg;
 	union ip_addr addr;      /* where it listens */
-	union ip_addr publisher; /* where addr is to be had, if `published` */
+	union ip_addr publisher; /* where to look addr up, if `published` */
 	bool published;
 	bool located; /* addr is set */
-	bool refused; /* an attempt to connect has failed, and nobody has heard of that */
+	bool refused; /* an attempt to connect has failed, which nobody has been told yet */
 	int lookup_fd;
 	uint64_t lookup_ns; /* when the last lookup began or succeeded */
-	bool fresh;         /* it succeeded */
+	bool fresh;         /* that lookup has succeeded */
 };
 
 struct verbs_ep {
@@ -183,7 +189,7 @@ struct verbs_ep {
 	bool bounded;
 	uint32_t instance;
 	uint32_t send_depth; /* of a connection */
-	uint32_t range;      /* the last one given to a registration, see verbs_mem.c */
+	uint32_t range;      /* the address range of the last registration (verbs_mem.c) */
 
 	struct ibv_pd *pd;
 	struct ibv_comp_channel *cq_channel;
@@ -199,12 +205,12 @@ struct verbs_ep {
 	uint32_t wc_nr;
 
 	struct verbs_port port;
-	union ip_addr addr; /* of that */
+	union ip_addr addr; /* the address of that port */
 	struct ofi_publisher publisher;
 	struct xs_source cq_source, cm_source;
 	bool polled; /* the sources are in the event loop */
 	struct rare_poll cm_poll;
-	uint64_t cm_empty_ns; /* when no event was left */
+	uint64_t cm_empty_ns; /* when the connection manager last had no event left */
 	struct xs_timer timer;
 
 	struct list conns;  /* the least recently used first */
@@ -249,7 +255,7 @@ verbs_inherited(const struct verbs_net *net)
 /* Logs that `what` failed with errno, names the limit behind that, and returns the code. */
 int verbs_failed(const struct verbs_net *net, const char *what);
 void verbs_fd_adopt(int *fd);
-/* Returns 0 or -errno. The port is to be closed in both cases. */
+/* Open a port. Returns 0 or -errno. Call verbs_port_close() even after a failure. */
 int verbs_port_open(struct verbs_net *net, struct verbs_port *port);
 void verbs_port_close(struct verbs_net *net, struct verbs_port *port);
 
@@ -260,7 +266,7 @@ void verbs_pool_init(struct verbs_pool *pool, uint32_t buf_bytes, uint32_t slab_
 		     uint32_t max);
 int verbs_pool_grow(struct verbs_ep *ep, struct verbs_pool *pool);
 void verbs_pool_fini(struct verbs_ep *ep, struct verbs_pool *pool);
-/* Are nr buffers free? The pool grows if it may. */
+/* Tell whether nr buffers are free, after growing the pool if that is needed and allowed. */
 bool verbs_pool_has(struct verbs_ep *ep, struct verbs_pool *pool, uint32_t nr);
 struct verbs_buf *verbs_buf_get(struct verbs_pool *pool);
 void verbs_buf_put(struct verbs_buf *buf);
@@ -271,7 +277,8 @@ void verbs_mr_close(struct fab_ep *base, struct fab_mr *mr);
 /* --- verbs_place.c --- */
 void verbs_place_init(struct verbs_ep *ep);
 void verbs_place_fini(struct verbs_ep *ep);
-/* Describes the memory of buf->rma in buf->unit_nr elements. That stays 0 if it needs a copy. */
+/* Prepare a transfer without a copy: describe the memory of buf->rma in buf->unit_nr elements of
+ * sges. unit_nr stays 0 if the transfer needs a copy. */
 void verbs_place_begin(struct verbs_ep *ep, struct verbs_buf *buf, struct ibv_sge *sges);
 void verbs_place_end(struct verbs_ep *ep, struct verbs_buf *buf);
 
@@ -286,11 +293,13 @@ struct verbs_conn *verbs_conn_of_qp(struct verbs_ep *ep, uint32_t qp_num);
 int verbs_connect(struct verbs_ep *ep, const union ip_addr *addr);
 void verbs_conn_ready(struct verbs_conn *conn);
 void verbs_conn_used(struct verbs_conn *conn);
-/* Calls nobody back. lost: the owner has not asked for it, and is told at the next poll. */
+/* Close a connection, without any callback. With `lost`, the owner has not asked for that, and is
+ * told at the next poll. */
 void verbs_conn_close(struct verbs_conn *conn, bool lost);
 /* Marks the closed connections that the adapter has finished with. */
 void verbs_conns_settle(struct verbs_ep *ep);
-/* Destroys those, once the completion queue has been drained, or all closed ones. */
+/* Destroy the marked connections, once the completion queue has been drained. With `all`, destroy
+ * all closed ones. */
 void verbs_conns_reap(struct verbs_ep *ep, bool all);
 /* Handles the events of the connection manager; returns how many. */
 uint32_t verbs_cm_drain(struct verbs_ep *ep);
@@ -322,9 +331,11 @@ int verbs_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *rma);
 int verbs_rma_cancel(struct fab_ep *base, struct fab_rma *rma);
 /* Starts the transfers that wait, or ends them if their connection is closed. */
 void verbs_rmas_resume(struct verbs_ep *ep);
-/* Ends the requests of a connection whose queue pair is gone. tell: call their owners. */
+/* End the requests of a connection whose queue pair is gone. With `tell`, call their owners
+ * back. */
 void verbs_requests_end(struct verbs_conn *conn, bool tell);
-/* Moves completions to ep->wc, unless some are there; returns how many are. */
+/* Move completions from the queue to ep->wc, unless that has some already. Returns how many it
+ * has. */
 uint32_t verbs_cq_fetch(struct verbs_ep *ep);
 /* Handles up to max completions, rounded up to a batch; returns how many. */
 uint32_t verbs_cq_drain(struct verbs_ep *ep, uint32_t max);

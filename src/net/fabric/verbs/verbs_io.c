@@ -1,5 +1,6 @@
 /*
- * Messages, transfers and their completions.
+ * Sends and receives messages, makes transfers (RDMA reads and writes), and handles the completions
+ * of both.
  *
  * A message is copied into segments. A transfer takes one staging buffer, and is copied through it
  * unless it can be made in place (verbs_place.c). A connection completes its requests in order, so
@@ -20,15 +21,17 @@
 enum {
 	STALL_MS = 3000,
 	STALL_POLL_MS = 500,
-	IN_PLACE_RX_NR = 16, /* with fewer receive buffers, the owner may keep none */
+	/* With fewer receive buffers than this, messages are copied out of them, because the layer
+	 * above may hold a message for long. */
+	IN_PLACE_RX_NR = 16,
 };
 
-/* In fab_rma.priv. */
+/* The state of a transfer. It is stored in fab_rma.priv. */
 struct transfer {
-	struct list link; /* ep->waiting */
+	struct list link; /* in ep->waiting */
 	struct fab_rma *rma;
 	struct verbs_conn *conn;
-	struct verbs_buf *buf; /* NULL while it waits */
+	struct verbs_buf *buf; /* its staging buffer; NULL while it waits for one */
 };
 static_assert(sizeof(struct transfer) <= FAB_PRIV_WORDS * sizeof(uint64_t), "a transfer fits");
 
@@ -41,8 +44,8 @@ wr_id_of(const struct verbs_conn *conn)
 	return conn->serial << 1 | 1;
 }
 
-/* The buffer now belongs to the connection, also if the adapter refuses it: then it ends with the
- * connection. */
+/* Post a work request. The buffer then belongs to the connection. That is also so if the adapter
+ * refuses the request, which then ends with the connection. */
 static void
 request_post(struct verbs_conn *conn, struct verbs_buf *buf, struct ibv_send_wr *wr, size_t len)
 {
@@ -60,7 +63,7 @@ request_post(struct verbs_conn *conn, struct verbs_buf *buf, struct ibv_send_wr 
 	conn->rma_nr += buf->pool == &conn->ep->stage;
 	if (conn->state == VERBS_READY && ibv_post_send(conn->qp, wr, &bad) != 0)
 		verbs_conn_close(conn, true);
-	wr->sg_list = NULL; /* sge ends here */
+	wr->sg_list = NULL; /* sge is a local variable */
 }
 
 static void
@@ -96,8 +99,9 @@ verbs_requests_end(struct verbs_conn *conn, bool tell)
 		request_end(conn, -DER_UNREACH, tell);
 }
 
-/* Buffers have run out. A dead machine holds those of its connection until the adapter gives up,
- * and a stopped process for ever. */
+/* Close the connections that make no progress. This is called when buffers have run out. A dead
+ * machine holds the buffers of its connection until the adapter gives up, and a stopped process
+ * holds them for ever. */
 static void
 stalled_close(struct verbs_ep *ep)
 {
@@ -134,7 +138,8 @@ verbs_tx_free(struct fab_ep *base, struct fab_tx *tx)
 	free(tx);
 }
 
-/* -DER_BUSY if only other peers are to blame. */
+/* Return 0 if the connection can send seg_nr segments now. -DER_AGAIN: it must wait for its own
+ * messages. -DER_BUSY: only other peers hold the buffers. */
 static int
 room_for(struct verbs_conn *conn, uint32_t seg_nr)
 {
@@ -257,7 +262,7 @@ seg_take(struct verbs_conn *conn, struct verbs_buf *buf, uint32_t len)
 		verbs_conn_close(conn, true);
 		return;
 	}
-	if (conn->state == VERBS_ACCEPTED) /* it has overtaken the confirmation */
+	if (conn->state == VERBS_ACCEPTED) /* the message has overtaken the confirmation */
 		verbs_conn_ready(conn);
 	verbs_conn_used(conn);
 	if (seg.len == seg.msg_len && conn->ep->rx.nr >= IN_PLACE_RX_NR) {
@@ -368,7 +373,7 @@ completion_take(struct verbs_ep *ep, const struct ibv_wc *wc)
 	struct verbs_buf *buf;
 
 	if (sent && (conn == NULL || wc->wr_id != wr_id_of(conn) || conn->posted_nr == 0))
-		return; /* of a connection that was destroyed */
+		return; /* the completion is of a connection that was destroyed */
 	if (conn != NULL && !good && conn->state != VERBS_CLOSED) {
 		log_info("an RDMA request has failed: %s", ep->lib->wc_status_str(wc->status));
 		verbs_conn_close(conn, true);

@@ -1,5 +1,6 @@
 /*
- * Registered memory: the pools of an endpoint, and the memory that it exposes to peers.
+ * Registers memory with the RDMA adapter: the buffer pools of an endpoint, and the memory that it
+ * exposes to peers.
  *
  * An adapter has only eight bits that tell a key from an earlier one in the same slot, and programs
  * use the same buffer again and again. So each registration also gets an address range of its own.
@@ -29,9 +30,11 @@
 enum {
 	RANGE_SHIFT = 32,
 	RANGE_MASK = INT32_MAX,
-	RANGE_KEEPS = (1 << 30) - 1, /* of an address, so that huge pages stay aligned */
+	/* The bits of a real address that its range keeps, so that huge pages stay aligned. */
+	RANGE_KEEPS = (1 << 30) - 1,
 	EXPOSED_MAX = INT32_MAX,
-	/* Every call of a thread that runs its event loop ends sooner. */
+	/* A registration that has lasted this long is stuck. Every call of a thread that runs its
+	 * event loop ends sooner. */
 	STUCK_MS = RPC_DEADLINE_DEFAULT_MS + 10000,
 };
 
@@ -67,7 +70,8 @@ verbs_lock_limit(void)
 	return limit.rlim_cur == RLIM_INFINITY ? UINT64_MAX : limit.rlim_cur;
 }
 
-/* With a limit of 0 the kernel says EPERM. */
+/* Report a failed registration. If the limit on locked memory is 0, the kernel says EPERM, which is
+ * reported like ENOMEM. */
 static int
 lock_failed(const struct verbs_net *net, size_t bytes, const char *purpose)
 {
@@ -193,8 +197,8 @@ struct verbs_mr {
 	size_t len;
 };
 
-/* Will a registration of another call end? Not if it belongs to an event queue that nobody polls.
- */
+/* Return whether a registration of another call is likely to end soon, and so to free locked
+ * memory. It will not if it belongs to an event queue that nobody polls. */
 static bool
 worth_waiting(struct verbs_ep *ep)
 {
@@ -225,7 +229,8 @@ verbs_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struc
 
 	if (len > EXPOSED_MAX)
 		return -DER_INVAL;
-	/* Half of what is left stays free for new threads and connections. */
+	/* Half of the lockable memory that the pools leave stays free for new threads and
+	 * connections. */
 	if (net->exposed_bytes + len > left / 2 && len < left && worth_waiting(ep))
 		return -DER_AGAIN;
 	if (access & FAB_REMOTE_READ)

@@ -1,5 +1,5 @@
 /*
- * Opening a verbs network: loading the libraries, and finding the adapter of an interface.
+ * Opens a verbs network. It loads the RDMA libraries, and finds the adapter of an interface.
  *
  * librdmacm opens each adapter once for the life of a program, so the child of a fork would share
  * its parent's context. It is therefore used only to exchange the parameters of connections. All
@@ -66,7 +66,7 @@ lib_load(struct verbs_lib *lib)
 		const char *name;
 		void **fn;
 	} symbols[] = {VERBS_FUNCTIONS(SYMBOL)};
-	/* It brings libibverbs, and stays loaded. */
+	/* This also loads libibverbs. Both stay loaded. */
 	void *handle = dlopen("librdmacm.so.1", RTLD_NOW | RTLD_LOCAL);
 	enum { KERNEL_COPIES_AT_FORK = 2 }; /* IBV_FORK_UNNEEDED, which older headers lack */
 	int (*fork_status)(void);
@@ -122,7 +122,9 @@ verbs_port_close(struct verbs_net *net, struct verbs_port *port)
 		net->lib.destroy_event_channel(port->channel);
 }
 
-/* While the anchor is bound, librdmacm makes no call on its own context, in a child either. */
+/* Open the adapter behind the interface. The anchor is an identifier that stays bound to the
+ * network's address. While it is, librdmacm makes no call on its own context, not in a child
+ * either. */
 static int
 adapter_open(struct verbs_net *net, const char *interface, const char *domain)
 {

@@ -1,5 +1,5 @@
 /*
- * Which connection leads to a peer, and the bound on the connections of a process.
+ * Finds or makes the connection to a peer, and limits the number of a process's connections.
  *
  * A peer with a port publishes where it listens (ofi_address.c). That changes with each start, so
  * it is looked up before every new connection. The bound works as in tcp_bound.c.
@@ -14,8 +14,9 @@
 enum {
 	CONNS_ALWAYS = 8,
 	CHECK_MS = 50,
-	UNUSED_MS = 2 * CHECK_MS, /* before a server closes a connection for the bound */
-	LOOKUP_MAX = 64,          /* under way at a time; each takes a descriptor */
+	/* A connection must be unused for this long before a server closes it to keep the limit. */
+	UNUSED_MS = 2 * CHECK_MS,
+	LOOKUP_MAX = 64, /* lookups under way at a time; each takes a descriptor */
 	LOOKUP_STALE_MS = 100,
 };
 
@@ -47,7 +48,8 @@ peer_locate(struct verbs_ep *ep, struct fab_peer *peer, const struct ofi_address
 	return 0;
 }
 
-/* The peer after `prev` that listens at addr. A target has two if it is also known by that. */
+/* Return the peer after `prev` that listens at addr. A target has two peers if it is known both by
+ * its published port and by this address. */
 static struct fab_peer *
 peer_next_at(const struct verbs_ep *ep, const union ip_addr *addr, const struct fab_peer *prev)
 {
@@ -79,7 +81,8 @@ lookup_stale(struct verbs_ep *ep, const struct fab_peer *peer)
 	return xs_now_ns(ep->base.xs) >= peer->lookup_ns + LOOKUP_STALE_MS * MS_NS;
 }
 
-/* At the bound, a lookup of a silent machine makes way and starts again later. */
+/* Count a new lookup of a peer's address. If LOOKUP_MAX are under way, the oldest one is given up
+ * if it has had no answer for a while. It starts again later. */
 static int
 lookup_begin(struct verbs_ep *ep, struct fab_peer *peer)
 {
@@ -98,7 +101,8 @@ lookup_begin(struct verbs_ep *ep, struct fab_peer *peer)
 	return 0;
 }
 
-/* For a peer without a connection: make sure of its address. Results as fab_send(). */
+/* Make sure that the address of a peer without a connection is known and recent. The results are
+ * those of fab_send(). */
 static int
 peer_look_up(struct verbs_ep *ep, struct fab_peer *peer)
 {
@@ -204,7 +208,9 @@ verbs_sweep(struct verbs_ep *ep)
 	verbs_ep_wake_in(ep, idle_limit_ns(ep) / 2);
 }
 
-/* An idle client has not read the events that say which connections the servers have closed. */
+/* Return whether the connection manager's events must be read before the connection is used, and
+ * have the next poll read them. An idle client has not read the events that say which connections
+ * the servers have closed. */
 static bool
 check_begin(struct verbs_conn *conn)
 {
@@ -226,7 +232,7 @@ peer_connect(struct verbs_ep *ep, struct fab_peer *peer)
 {
 	int rc = peer_look_up(ep, peer);
 
-	if (rc != 0 || conn_of(ep, peer) != NULL) /* the peer has made one */
+	if (rc != 0 || conn_of(ep, peer) != NULL) /* or the peer has connected to this side */
 		return rc;
 	if (!make_room(ep))
 		return -DER_BUSY;

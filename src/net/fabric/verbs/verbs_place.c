@@ -1,6 +1,8 @@
 /*
- * Transfers in place. The endpoint registers a unit of pinnable memory when a transfer first uses
- * it, for local access only, and keeps that until the owner takes the unit back.
+ * Lets an RDMA transfer use the caller's memory in place, without a copy through a buffer. That
+ * needs pinnable memory, which comes in units of PINNABLE_UNIT bytes. The endpoint registers a unit
+ * when a transfer first uses it, for local access only, and keeps that until the owner takes the
+ * unit back.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -10,13 +12,14 @@
 #include "base/time_units.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
-enum { RETRY_MS = 10000 }; /* after the adapter has refused a registration */
+/* No unit is registered for this long after the adapter has refused one. */
+enum { RETRY_MS = 10000 };
 
 struct verbs_unit {
 	struct hnode node;
 	const uint8_t *mem;
 	struct ibv_mr *mr;
-	uint32_t ref; /* the table's, and those of posted requests */
+	uint32_t ref; /* one reference of the table, and one of each posted request */
 };
 
 static struct verbs_unit *
@@ -107,7 +110,8 @@ verbs_place_end(struct verbs_ep *ep, struct verbs_buf *buf)
 		unit_put(ep, buf->units[--buf->unit_nr]);
 }
 
-/* The piece lies in one unit. */
+/* Add a piece of memory that lies within one unit to the request's list. Returns false if the list
+ * is full or the unit cannot be registered. */
 static bool
 piece_add(struct verbs_ep *ep, struct verbs_buf *buf, struct ibv_sge *sges, uint8_t *at, size_t len)
 {

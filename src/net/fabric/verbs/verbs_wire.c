@@ -1,4 +1,7 @@
-/* The bytes on a verbs connection, see verbs_wire.h. */
+/*
+ * Encodes and decodes the handshake and the segment headers of a verbs connection. verbs_wire.h has
+ * the format.
+ */
 #include "net/fabric/verbs/verbs_wire.h"
 
 #include "base/codec.h"
@@ -30,7 +33,8 @@ private_begin(struct codec_wr *wr, uint8_t *buf, uint8_t len)
 	codec_wr_init_fixed(wr, buf + 1, len);
 }
 
-/* The connection manager pads private data, so its length says little. */
+/* Start reading private data, if it has at least `least` bytes. The connection manager pads it, so
+ * the first byte gives the real length. */
 static bool
 private_open(struct codec_rd *rd, const uint8_t *buf, size_t len, uint8_t least)
 {

@@ -29,7 +29,7 @@ do_system_get_attr(struct call *call)
 	return 0;
 }
 
-/* An empty value deletes the attribute. */
+/* Set attributes of the system. An empty value deletes the attribute. */
 int
 do_system_set_attr(struct call *call)
 {

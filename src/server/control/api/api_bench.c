@@ -54,7 +54,8 @@ of_rank(const struct call *call, const char *table, uint32_t rank)
 	return json_object_get(json_object_get(call->req, table), rank_text(rank, text));
 }
 
-/* Starts the step if ret_result is NULL, and otherwise waits for its result. */
+/* Send the request for a step to one engine. It starts the step if ret_result is NULL, and
+ * otherwise waits for its result. */
 static int
 engine_ask(struct call *call, const struct sup_engine *e, uint32_t timeout_ms,
 	   Bench__Result **ret_result)

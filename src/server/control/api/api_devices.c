@@ -1,6 +1,9 @@
 /*
- * Methods of the management API on the devices of the bulk tier: their state and health, marking
- * one as faulty, and replacing it while its engine runs.
+ * Serves the methods of the management API on the devices of the bulk tier. They list the state and
+ * health of devices, mark one as faulty, and replace it while its engine runs.
+ *
+ * A place is one entry in an engine's list of bulk devices. It stays when its device is replaced,
+ * which raises its generation.
  */
 #define LOG_FACILITY "control"
 #include <errno.h>
@@ -36,7 +39,7 @@ enum {
 	RETURN_POLL_MS = 100,
 };
 
-/* One change of a device at a time. */
+/* Only one change of a device runs at a time. */
 static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
 
 /* --- one engine --- */
@@ -113,7 +116,7 @@ rank_init(struct call *call, const Mgmt__SystemQueryRep *system, unsigned idx, s
 struct place {
 	unsigned idx;
 	struct bulk_mark mark;
-	Met__Target sum; /* of its targets */
+	Met__Target sum; /* the counters of the place's targets, added up */
 	bool shard_failed;
 	bool normal;
 	/* If it is not normal: what is at the name that the configuration file has for it now. */
@@ -123,7 +126,8 @@ struct place {
 	char uuid[UUID_LEN], next_uuid[UUID_LEN];
 };
 
-/* The first devices have the uuid of the engine's storage, but for the last byte. */
+/* Write the uuid of the device in place idx. A device of generation 0 has the uuid of the engine's
+ * storage, but for the last byte. Each later generation also changes the first bytes. */
 static void
 device_uuid(const struct rank *r, unsigned idx, uint32_t generation, char text[UUID_LEN])
 {
@@ -166,7 +170,8 @@ place_sum(const struct rank *r, struct place *p)
 	}
 }
 
-/* A device that the engine still has open is not read, because it may hang. */
+/* Return whether the engine still has the device open. Such a device is not read, because it may
+ * hang. */
 static bool
 is_held(const struct rank *r, const struct place *p)
 {
@@ -324,7 +329,8 @@ attach(struct call *call, const struct rank *r, const struct place *p)
 	return rc != 0 ? fail_der(call, rc, "cannot attach the device") : 0;
 }
 
-/* If the engine misses this, it mirrors the mark with its next change. */
+/* Store the mark of a place, and have the engine mirror it if its devices have roles. If the engine
+ * misses that request, it mirrors the mark with its next change. */
 static int
 mark_set(struct call *call, const struct rank *r, unsigned idx, struct bulk_mark mark,
 	 char err[CONF_ERR_LEN])
@@ -371,8 +377,9 @@ exchange(struct call *call, const struct rank *r, const struct place *p, struct 
 	return 0;
 }
 
-/* Until the targets serve. give_up: what they had is lost, and they begin empty. Without that, the
- * targets of a new device only get as far as to miss their files. */
+/* Wait until the targets of the place serve. With give_up, what they had is declared lost, and they
+ * begin empty. Without it, the targets of a new device can only find that their files are missing,
+ * and the wait ends there. */
 static int
 await_targets(struct call *call, struct rank *r, struct place *p, bool give_up, uint32_t *wiped_nr)
 {

@@ -1,4 +1,8 @@
-/* Recording the calls of administrators, and listing the history: see api_history.h. */
+/*
+ * Records the calls with which administrators change the system, and lists that history
+ * (api_history.h). Each record goes to the log file and to the management service. Records that the
+ * service cannot take now wait in a queue, and are sent later.
+ */
 #include "server/control/api/api_history.h"
 
 #include <stdcountof.h>
@@ -19,10 +23,12 @@
 #include "server/control/health/health.h"
 #include "server/mgmt/history/record.h"
 
-enum { UNSENT_MAX = 512 }; /* other roles than the administrator may use half of that */
+/* At most so many records wait for the service. Callers that are no administrators may use half of
+ * that. */
+enum { UNSENT_MAX = 512 };
 
 struct change {
-	struct list link;  /* api.unsent */
+	struct list link;  /* in api.unsent */
 	uint64_t begun_ms; /* monotonic */
 	struct change_record record;
 };
@@ -73,7 +79,8 @@ details_add(struct change_record *r, struct call *call, const struct change_meth
 		member_add(r, call, strsep(&rest, " "));
 }
 
-/* Only an administrator is believed about the user, the node and the job. */
+/* Make the record of a call. Only an administrator is believed about the user, the node and the job
+ * that the request states. */
 static struct change *
 change_create(struct call *call, const struct change_method *method, const struct caller *caller)
 {
@@ -105,7 +112,7 @@ change_create(struct call *call, const struct change_method *method, const struc
 
 /* --- getting it to the service --- */
 
-/* Returns false if the service has not answered.  */
+/* Send the record to the management service. Returns false if the service has not answered. */
 static bool
 change_send(struct api *api, struct change *c)
 {
@@ -141,7 +148,8 @@ unsent_take(struct api *api)
 	return c;
 }
 
-/* Takes c. If too many wait, only the log file has it. */
+/* Queue the record for a later attempt, or free it if `max` records wait already. Then only the log
+ * file has it. */
 static void
 unsent_add(struct api *api, struct change *c, uint32_t max)
 {
@@ -155,7 +163,7 @@ unsent_add(struct api *api, struct change *c, uint32_t max)
 	pthread_mutex_unlock(&api->unsent_lock);
 }
 
-/* Returns whether none is left. */
+/* Send the waiting records. Returns whether none is left. */
 static bool
 unsent_flush(struct api *api)
 {
@@ -282,7 +290,8 @@ entry_json(const History__Entry *e)
 	return o;
 }
 
-/* Entries that have waited for the service arrive late. */
+/* Insert an entry in the order of time. Entries that have waited for the service were stored
+ * late. */
 static void
 insert_by_time(json_t *list, const History__Entry *e)
 {

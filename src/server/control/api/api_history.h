@@ -1,4 +1,7 @@
-/* The part of daos_server in the history of changes (server/mgmt/history/README.md). */
+/*
+ * Records administrators' calls of the management API in the history of changes
+ * (server/mgmt/history/README.md).
+ */
 #ifndef SERVER_CONTROL_API_HISTORY_H
 #define SERVER_CONTROL_API_HISTORY_H
 
@@ -12,8 +15,8 @@ int change_run(struct call *call, const struct change_method *method, const stru
 /* Records that this server has refused such a call. */
 void change_refuse(struct call *call, const struct change_method *method,
 		   const struct caller *caller, int rc);
-/* Sends the entries that wait for the service, if a rank of this server has joined. Returns whether
- * the caller should try again later. */
+/* Send the entries that the management service has not accepted yet, if a rank of this server has
+ * joined. Returns whether the caller should try again later. */
 bool changes_resend(struct api *api);
 void changes_fini(struct api *api);
 

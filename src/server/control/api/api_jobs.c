@@ -1,4 +1,7 @@
-/* See api_jobs.h. */
+/*
+ * The methods of the management API behind `dmg system top`, the rate limits and the eviction of
+ * jobs. Each passes its JSON request to the management service, and turns the reply into JSON.
+ */
 #include "server/control/api/api_jobs.h"
 
 #include <netdb.h>

@@ -4,7 +4,7 @@
 
 #include "server/control/api/api_internal.h"
 
-/* Sets call->response as system-top does. */
+/* Set call->response to the row_nr busiest jobs, users, containers or nodes, as `by` says. */
 int top_get(struct call *call, const char *by, uint64_t row_nr, uint32_t timeout_ms);
 int do_system_top(struct call *call);
 int do_system_limits(struct call *call);

@@ -1,4 +1,7 @@
-/* The methods that list and revoke the keys of agents and administrators. */
+/*
+ * The methods of the management API that list and revoke the keys of agents and administrators
+ * (server/mgmt/keys/README.md).
+ */
 #include <stdlib.h>
 
 #include <daos_errno.h>
@@ -26,7 +29,8 @@ key_json(const Mgmt__Key *key)
 			 "used_from", cli_json_text(key->used_from));
 }
 
-/* With "key", the answer has the nodes and the number of handles that its revocation would hit. */
+/* List all keys. If the request names a "key", answer instead with the nodes and the number of
+ * handles that revoking it would affect. */
 int
 do_system_list_keys(struct call *call)
 {

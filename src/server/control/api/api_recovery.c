@@ -1,4 +1,8 @@
-/* Methods of the management API for backups and for recovery (recovery/survey.h). */
+/*
+ * The methods of the management API for backups, and for the survey that another server makes
+ * before a recovery (recovery/survey.h). Their answers are sealed messages in base64. A long one is
+ * kept, and fetched in pages.
+ */
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
@@ -38,7 +42,8 @@ respond_page(struct call *call, enum paged_method method)
 			  "another backup or recovery has begun; try again when it has ended");
 }
 
-/* It may take over the bytes. */
+/* Answer with a sealed message, or with the id under which its pages can be fetched. In the second
+ * case this takes over the bytes. */
 static int
 respond_bytes(struct call *call, enum paged_method method, struct blob *sealed)
 {
@@ -86,7 +91,7 @@ inventory_make(struct call *call)
 
 		if (h == NULL)
 			return -DER_NOMEM;
-		/* The caller would take the storage for lost. */
+		/* Fail as a whole, or the caller would regard this storage as lost. */
 		if (h->status == -DER_BAD_CERT)
 			return fail(call, -DER_BUSY, "engine %u: %s", i, why);
 		sup_snapshot(call->api->c.sup, i, &e);
@@ -133,7 +138,8 @@ page_ask(const Rec__CopyGetReq *req, Rec__CopyGetRep **ret_rep, void *call)
 		      (ProtobufCMessage **)ret_rep, 2 * MS_QUERY_MS);
 }
 
-/* The backup is decoded once, so that a bad one shows now. */
+/* Add a backup's time and counts to the response. That decodes it, so a bad backup is noticed
+ * now. */
 static int
 backup_describe(const struct blob *sealed, json_t *response)
 {

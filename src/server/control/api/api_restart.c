@@ -1,5 +1,6 @@
 /*
- * Methods of the management API for a rolling restart: its plan, and restarting daos_server itself.
+ * Serves the methods of the management API for a rolling restart. One makes the plan, and the
+ * others restart daos_server itself.
  *
  * The plan is a list of steps, each with the ranks that stop together, and a list of what would
  * pause meanwhile. A step is one fault domain. If losing a whole domain would pause something that
@@ -30,13 +31,15 @@
 #include "server/control/api/api_internal.h"
 #include "server/mgmt/state/state.h"
 
-enum { DOMAINS_MIN = 3 }; /* a pool with fewer counts ranks (server/mgmt/state/pools/away.c) */
+/* In a pool with fewer fault domains, each rank counts as one failure
+ * (server/mgmt/state/pools/away.c). */
+enum { DOMAINS_MIN = 3 };
 
 struct plan {
 	struct call *call;
 	struct session *session;
 	Mgmt__SystemQueryRep *system;
-	uint32_t *ranks; /* that were asked for; none: all */
+	uint32_t *ranks; /* the ranks that the request names; none: all */
 	size_t rank_nr;
 	bool rank_by_rank;
 	json_t *pauses;
@@ -54,7 +57,8 @@ restarts(const struct plan *p, const Mgmt__Rank *r)
 	return r->state == SYS_ST_JOINED && is_asked(p, r);
 }
 
-/* Of these ranks: how many fault domains they are in, and the most that restart in one. */
+/* Count the fault domains of these ranks, and find the highest number of them that restart in one
+ * domain. */
 static void
 domains_count(const struct plan *p, const uint32_t *ranks, size_t nr, size_t *ret_domain_nr,
 	      json_int_t *ret_most)
@@ -94,7 +98,8 @@ name_of(const char *label, const char *uuid)
 
 /* --- what would pause --- */
 
-/* Replicas of this container may share a fault domain. */
+/* Restart rank by rank if the container's redundancy level is "rank", because its replicas may then
+ * share a fault domain. */
 static int
 check_level(struct plan *p, char *pool, char *cont)
 {
@@ -301,7 +306,7 @@ do_restart_plan(struct call *call)
 
 /* --- daos_server itself --- */
 
-/* main() reads it when everything else has been freed. */
+/* Whether daos_server is to start again. main() reads this when everything else has been freed. */
 static atomic_bool restart_asked;
 static _Thread_local bool asked_here;
 
@@ -346,7 +351,8 @@ check_spawn(const char *program, int out_fd, pid_t *ret_pid)
 	return rc;
 }
 
-/* -DER_INVAL: it would not start. Only the installed release knows which keys it accepts. */
+/* Check that the installed program would start, by running it with --check. Only the installed
+ * release knows which keys of the configuration it accepts. -DER_INVAL: it would not start. */
 int
 do_server_restart_check(struct call *call)
 {

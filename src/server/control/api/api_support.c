@@ -50,8 +50,8 @@ mask_send(struct call *call, const char *uri, const char *mask)
 	return rc;
 }
 
-/* Without "mask", each engine returns to that of the configuration. An engine that fails does not
- * keep the others from changing. */
+/* Set the log mask of all running engines. Without "mask", each returns to the configured one. An
+ * engine that fails does not keep the others from changing. */
 int
 do_server_set_logmasks(struct call *call)
 {
@@ -84,7 +84,8 @@ do_server_set_logmasks(struct call *call)
 
 /* --- logs --- */
 
-/* Log 0 is the server's, and log i + 1 that of engine i. NULL: it is not written to a file. */
+/* Return the path of a log, or NULL if it is not written to a file. Log 0 is the server's, and log
+ * i + 1 is that of engine i. */
 static const char *
 log_path(const struct server_conf *conf, uint64_t idx)
 {
@@ -99,7 +100,8 @@ has_value(const char *line, const char *value)
 	return value != NULL && value[0] != '\0' && strstr(line, value) != NULL;
 }
 
-/* A command may hold a token, and may be folded over several lines. */
+/* Tell whether a line of the configuration is part of a key command. Such a command may hold a
+ * token, and may be folded over several lines. */
 static bool
 is_part_of(const char *line, const char *command)
 {
@@ -111,7 +113,8 @@ is_part_of(const char *line, const char *command)
 	return command != NULL && len > 0 && memmem(command, strlen(command), text, len) != NULL;
 }
 
-/* The words also catch settings that were commented out. */
+/* Tell whether a line of the configuration may hold a secret. Searching for the words also catches
+ * settings that were commented out. */
 static bool
 is_secret(const struct server_conf *conf, const char *line)
 {
@@ -187,7 +190,7 @@ do_support_files(struct call *call)
 	return call->response != NULL ? 0 : -DER_NOMEM;
 }
 
-/* The piece ends with a whole line, unless a line is longer than a piece. */
+/* Read a piece of a log. It ends with a whole line, unless a line is longer than a piece. */
 int
 do_support_read(struct call *call)
 {
@@ -213,7 +216,7 @@ do_support_read(struct call *call)
 		len = line_end + 1 - text;
 	text[len] = '\0';
 	for (ssize_t i = 0; i < len; i++)
-		if (text[i] == '\0') /* a crash of the machine leaves them */
+		if (text[i] == '\0') /* a crash of the machine can leave zeros in a log */
 			text[i] = ' ';
 	call->response =
 	    json_pack("{s:o,s:I}", "text", cli_json_text(text), "bytes", (json_int_t)len);

@@ -1,5 +1,8 @@
-/* Methods of the management API on the targets of a pool: changing their roles, their states, and
- * removing ranks that have none in use. */
+/*
+ * Serves the methods of the management API on the targets of a pool. They change the roles of
+ * targets (exclude, drain, extend and so on), report their states and space, and remove ranks that
+ * have no target in use from the system.
+ */
 #define LOG_FACILITY "control"
 #include <stdio.h>
 #include <string.h>
@@ -111,8 +114,8 @@ do_pool_targets(struct call *call)
 	return rc;
 }
 
-/* A response with a pool: nothing was removed, and the caller may exclude the lost ranks there.
- * It then asks again, and names that pool in excluded_in. */
+/* If the response names a pool, nothing was removed, and the caller may exclude the lost ranks in
+ * that pool. It then asks again, and names that pool in excluded_in. */
 int
 do_system_remove(struct call *call)
 {
@@ -134,7 +137,7 @@ do_system_remove(struct call *call)
 	return 0;
 }
 
-/* NULL if the rank does not answer. */
+/* Ask a rank for the space of its targets in the pool. Returns NULL if it does not answer. */
 static Eng__PoolQueryRep *
 ask_space(struct call *call, const Mgmt__PoolMap *map, uint32_t rank)
 {
@@ -197,7 +200,7 @@ target_json(const Mgmt__Target *t, uint64_t index, const Eng__PoolQueryRep *spac
 			 tier_json(space.nvme_total, space.nvme_free, "nvme"));
 }
 
-/* The run that has the target, or NULL. */
+/* Return the map's entry for the run of consecutive targets that includes this one, or NULL. */
 static const Mgmt__Target *
 target_find(const Mgmt__PoolMap *map, uint64_t rank, uint64_t index)
 {

@@ -66,7 +66,7 @@ change(struct call *call, uint32_t opc)
 	Undelete__ChangeRep *rep = NULL;
 	json_auto_t *list = NULL;
 	int rc =
-	    destroyed_fetch(call, &list); /* it tells an unknown pool from an unknown container */
+	    destroyed_fetch(call, &list); /* this tells an unknown pool from an unknown container */
 
 	if (rc != 0)
 		return rc;

@@ -54,7 +54,8 @@ do_upgrade(struct call *call)
 			  err_name(rep->status), rep->status);
 	else if ((rep->system_gained | rep->pool_gained) == 0 &&
 		 (features_supported() & ~release_features(rep->release)) != 0)
-		rc = fail_older_leader(call, what, rep->release); /* it knows nothing to enable */
+		/* That leader knows of nothing to enable. */
+		rc = fail_older_leader(call, what, rep->release);
 	else
 		call->response =
 		    json_pack("{s:s,s:o,s:o}", "release", release_name(rep->release),

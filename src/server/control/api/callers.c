@@ -1,5 +1,7 @@
-/* Callers of the management API: see callers.h. GnuTLS verifies their certificates, because
- * libmicrohttpd uses it. */
+/*
+ * Identifies the callers of the management API by their certificates (callers.h). GnuTLS verifies
+ * those, because libmicrohttpd uses it.
+ */
 #include <netdb.h>
 #include <stdio.h>
 
@@ -10,7 +12,8 @@
 #include "server/control/api/callers.h"
 #include "server/control/certs/identity.h"
 
-/* libmicrohttpd has given it the certificates of the start; the handshake is still to come. */
+/* libmicrohttpd has given the connection the certificates that the server started with. They can
+ * still be replaced, because the handshake has not begun. */
 void
 caller_connects(const struct server_conf *conf, struct MHD_Connection *conn)
 {

@@ -1,4 +1,7 @@
-/* Who calls the management API: the role of a connection's certificate. For any thread. */
+/*
+ * Identifies the callers of the management API. A caller's certificate gives its role:
+ * administrator, agent or server. Any thread may call these functions.
+ */
 #ifndef SERVER_CONTROL_CALLERS_H
 #define SERVER_CONTROL_CALLERS_H
 
@@ -9,8 +12,9 @@
 
 enum {
 	CALLER_ADDR_LEN = 64,
-	CALLERS_MAX = 512,         /* connections to one address of the server */
-	CALLERS_UNKNOWN_MAX = 256, /* beyond it, the oldest one without a role is closed */
+	CALLERS_MAX = 512, /* the most connections to one address of the server */
+	/* The most connections without a role. Beyond that, the oldest of them is closed. */
+	CALLERS_UNKNOWN_MAX = 256,
 };
 
 struct caller {

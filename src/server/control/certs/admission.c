@@ -1,5 +1,6 @@
 /*
- * Judging the keys of callers: see admission.h.
+ * Decides whether daos_server accepts the certificate key of a caller (admission.h). It also tells
+ * the management service which agents' keys have entered or left client_cert_dir.
  *
  * The management service knows which keys are withdrawn. While it does not answer, administrators
  * must still be able to start the system, so this server then goes by its engines' copies of the
@@ -33,9 +34,13 @@
 #include "server/mgmt/keys/keys.h"
 
 enum {
-	FIRST_CHECK_MS = 3000, /* until the service has once failed to answer */
+	/* How long a check of a key waits for the management service. Once that has failed to
+	 * answer, CHECK_MS applies. */
+	FIRST_CHECK_MS = 3000,
 	CHECK_MS = 1000,
-	SILENT_S = 3, /* for so long, requests that only read do not wait for the service again */
+	/* After the service has failed to answer, requests that only read do not wait for it again
+	 * for this long. */
+	SILENT_S = 3,
 	PEER_NR = 7,
 	BATCH_NR = 256, /* keys in one request */
 	SUSPEND_MS = 20000,
@@ -87,7 +92,8 @@ dir_read_locked(struct admission *a, const char *dir_path)
 			id_text(cert_key_id(sk_X509_value(certs, 0), name), id);
 			json_object_set_new(a->listed, id, json_string(name));
 		}
-		/* A certificate that is half copied, or whose link leads nowhere, has not left. */
+		/* A certificate that is half copied, or whose link leads nowhere, must not count as
+		 * removed. */
 		if (rc == -DER_NO_PERM ||
 		    (rc != 0 && fnmatch("*.crt", e->d_name, FNM_PERIOD) == 0)) {
 			log_every(QUIET_MS, LOG_LVL_WARN, "%s is no readable certificate", path);
@@ -100,8 +106,8 @@ dir_read_locked(struct admission *a, const char *dir_path)
 		closedir(dir);
 }
 
-/* Read the directory again if a file has come or gone, so that counts at once. A second change
- * within one second may leave the ctime as it is. Returns whether it has read it. */
+/* Read the directory again if a file has come or gone, so that the change counts at once. A second
+ * change within one second may leave the ctime as it is. Returns whether the directory was read. */
 static bool
 dir_refresh_locked(struct api *api, bool force)
 {
@@ -191,8 +197,9 @@ admission_report(struct api *api)
 	return true;
 }
 
-/* A file that was overwritten leaves the directory's ctime alone, so a miss reads it again. The
- * pause grows with the directory, because refused agents keep calling. */
+/* Return whether the key is in client_cert_dir. A file that was overwritten leaves the directory's
+ * ctime alone, so after a miss the directory is read again. The pause between such readings grows
+ * with its size, because refused agents keep calling. */
 static bool
 is_listed(struct api *api, const char *id)
 {
@@ -267,7 +274,8 @@ do_key_is_revoked(struct call *call)
 	return 0;
 }
 
-/* This server may have been down when the key was revoked. */
+/* Ask the servers in mgmt_svc_replicas whether the key is revoked. This server may have been down
+ * when that happened. */
 static bool
 is_revoked_at_peers(const struct server_conf *conf, const char *id)
 {

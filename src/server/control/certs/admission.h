@@ -1,4 +1,7 @@
-/* Whether the key of a caller with a valid certificate may still be used. */
+/*
+ * Refuses callers whose certificate is valid, but whose key has been revoked or suspended
+ * (server/mgmt/keys/README.md).
+ */
 #ifndef SERVER_CONTROL_ADMISSION_H
 #define SERVER_CONTROL_ADMISSION_H
 
@@ -13,21 +16,23 @@
 #define KEY_WITHDRAWN_TEXT                                                                         \
 	"the key of this certificate is revoked or suspended; see 'dmg system list-keys'"
 
-/* A set of keys is a JSON object with their ids as text. The values are their names. */
+/* Each json_t here is a set of keys: an object that maps the keys' ids to their names. */
 struct admission {
 	pthread_mutex_t dir_lock;
-	json_t *listed;          /* in client_cert_dir; it is replaced, and never changed */
-	bool complete;           /* that has a key, and all files were readable */
-	struct timespec changed; /* the directory's ctime at that time */
+	/* The keys in client_cert_dir. A new set replaces this one, which never changes. */
+	json_t *listed;
+	bool complete;           /* `listed` is not empty, and all files were readable */
+	struct timespec changed; /* the directory's ctime when it was read */
 	time_t read_s;
-	atomic_bool reloaded; /* keys that are missing there are to be suspended */
+	/* After a reload, the keys that have left the directory are to be suspended. */
+	atomic_bool reloaded;
 	/* Only the reporter's thread uses these two. */
-	json_t *reported; /* what was listed, as far as the service knows */
+	json_t *reported; /* `listed`, as far as the service knows it */
 	bool leaving;     /* the service has yet to hear of a reload */
 
 	pthread_mutex_t copy_lock;
-	json_t *revoked;         /* in the engines' copies of the service's state */
-	uint64_t copies_stamp;   /* of their files */
+	json_t *revoked;       /* the revoked keys in the engines' copies of the service's state */
+	uint64_t copies_stamp; /* changes when the files of those copies do */
 	_Atomic time_t silent_s; /* when the service last failed to answer */
 };
 
@@ -35,8 +40,11 @@ struct api;
 struct call;
 void admission_init(struct admission *a);
 void admission_fini(struct admission *a);
-/* Returns NULL, or why the caller is refused. check has its key, and may become call->unchecked.
- * The service judges an agent's key when it is asked for the attach info. For any thread. */
+/* Check the caller's key. Returns NULL, or why the caller is refused. `check` is the request that
+ * asks the service about the key, and `changes` tells whether the call changes the system. If the
+ * service could not be asked, call->unchecked is set to `check`. An agent's key is only compared
+ * with client_cert_dir here; the service judges it when the agent asks for the attach info. Any
+ * thread may call this. */
 const char *admission_judge(struct call *call, unsigned roles, const Mgmt__AttachInfoReq *check,
 			    bool changes);
 /* Tell the service which keys have left or entered client_cert_dir. False: try again later. */

@@ -1,4 +1,7 @@
-/* The server's identity: see identity.h. */
+/*
+ * Loads and reloads the server's certificates, and derives the system key from its private key
+ * (identity.h).
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,7 +89,8 @@ credentials_make(struct identity_files *f, const char *path, char err[CONF_ERR_L
 	return -DER_BAD_CERT;
 }
 
-/* 0 if they are the current ones. Otherwise 1, and they have become that. */
+/* Read the certificate files. Returns 0 if they are unchanged, and otherwise makes them the current
+ * ones and returns 1. */
 static int
 files_take(struct identity *id, const struct conf_transport *files, char err[CONF_ERR_LEN])
 {

@@ -7,7 +7,8 @@
 #include "toolkit/control/conf.h"
 #include "net/rpc/key.h"
 
-/* The files as they were read at one time. Connections use it, so it stays until the end. */
+/* The contents of the certificate files at one time. Open connections may still use an old set, so
+ * none is freed before the server ends. */
 struct identity_files {
 	char *ca_pem;
 	char *cert_pem;
@@ -17,19 +18,21 @@ struct identity_files {
 };
 
 struct identity {
-	struct identity_files *newest;
+	struct identity_files *newest;                /* the list of all sets that were loaded */
 	const struct identity_files *_Atomic current; /* for new connections; any thread */
-	const struct identity_files *previous;
+	const struct identity_files *previous;        /* for identity_revert() */
 	/* Derived from the private key and the system's name, so it is never stored or sent. */
 	struct mac_key system_key;
-	char key_check[17]; /* the same text on servers with the same system key; no secret */
+	/* A fingerprint of the system key, by which servers compare their keys. It is not
+	 * secret. */
+	char key_check[17];
 };
 
 /* Load the server's certificates and keys. files must have passed certs_check(). */
 int identity_load(const struct conf_transport *files, const char *system, struct identity **ret_id,
 		  char err[CONF_ERR_LEN]);
-/* Read and check the files again. 1: they have changed, and are current now; 0: they have not.
- * After an error, which another private key is too, the old ones stay current. */
+/* Read and check the files again. Returns 1 if they have changed and are now in use, and 0 if they
+ * are unchanged. After an error the old ones stay in use. A different private key is an error. */
 int identity_reload(struct identity *id, const struct conf_transport *files, const char *system,
 		    char err[CONF_ERR_LEN]);
 /* Undo the last reload that returned 1. */

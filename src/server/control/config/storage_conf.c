@@ -1,4 +1,8 @@
-/* The storage tiers of an engine in daos_server.yml: see server_conf.h. */
+/*
+ * Parses and checks the list `storage` of an engine in daos_server.yml (server_conf.h). Each entry
+ * is a tier. One tier names the directory scm_mount, and the others list devices or directories.
+ * This file fills in the engine's devices and their roles: data, metadata or log ("wal").
+ */
 #include <stdio.h>
 #include <string.h>
 
@@ -74,7 +78,7 @@ roles_named(const struct conf_storage *s)
 	       (has_role(s, "meta") ? DEV_ROLE_META : 0) | (has_role(s, "wal") ? DEV_ROLE_WAL : 0);
 }
 
-/* Those of "meta" and "wal" that any tier of devices has. */
+/* Return which of the roles "meta" and "wal" any tier of devices has. */
 static uint32_t
 roles_wanted(const struct conf_engine *e)
 {
@@ -86,7 +90,7 @@ roles_wanted(const struct conf_engine *e)
 	return roles & ~DEV_ROLE_DATA;
 }
 
-/* If no tier has "wal", the logs go with the metadata. */
+/* Return the roles of a tier's devices. If no tier has "wal", the logs go with the metadata. */
 static uint32_t
 roles_of(const struct conf_engine *e, const struct conf_storage *s)
 {
@@ -175,7 +179,8 @@ check_names(struct tier *t)
 	return rc;
 }
 
-/* Devices without the role "data", unless by_roles. scm_mount takes one of them. */
+/* Handle a tier of devices without the role "data", in an engine that does not place its files by
+ * roles. One such device can hold the file system of scm_mount, and the others stay unused. */
 static void
 take_for_metadata(struct tier *t)
 {
@@ -248,7 +253,8 @@ check_bulk(struct tier *t)
 	return 0;
 }
 
-/* Checks the tier as if it listed the drives behind each VMD. */
+/* Check the tier as if it listed the drives behind each Intel VMD, which is a controller that hides
+ * several drives behind one PCI address. */
 static int
 check_bulk_expanded(const struct tier *t)
 {
@@ -269,7 +275,8 @@ check_bulk_expanded(const struct tier *t)
 	return check_bulk(&expanded);
 }
 
-/* What the tiers mean depends on how the storage was formatted, so this comes first. */
+/* Choose the layout of the engine's storage. What the tiers mean depends on how the storage was
+ * formatted, so this comes first. */
 static int
 check_layout(struct server_conf *conf, struct conf_engine *e, char err[CONF_ERR_LEN])
 {

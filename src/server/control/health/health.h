@@ -1,4 +1,8 @@
-/* A server's part in the system's health: see server/mgmt/health/README.md. */
+/*
+ * daos_server's part in judging the system's health (server/mgmt/health/README.md). It reports what
+ * no engine can, such as ended engines and expiring certificates, and adds the service's findings
+ * to its answers.
+ */
 #ifndef SERVER_CONTROL_HEALTH_H
 #define SERVER_CONTROL_HEALTH_H
 
@@ -28,15 +32,15 @@ void reporter_wake(struct reporter *reporter);
 /* Record the expiry of a certificate that a caller has shown. Any thread may call it. */
 void reporter_saw(struct reporter *reporter, const struct caller *caller);
 
-/* --- verdict.c: what it shows --- */
+/* --- verdict.c: the findings that this server shows --- */
 
 /* Return the name of an enum sys_rank_state in JSON, such as "joined". */
 const char *rank_state_name(uint32_t state);
-/* Adds "findings" and "healthy" to an answer of system-query, and brings the states and reasons of
- * its members into line. s: the session in which the service answered, or NULL. */
+/* Add "findings" and "healthy" to an answer of system-query, and update the states and reasons of
+ * its ranks to match. s is the session in which the service answered, or NULL. */
 void verdict_add(struct api *api, struct session *s, json_t *system);
-/* Return the findings without a judgement. rc: why there is none. no_system: all other servers have
- * said that they have none.  */
+/* Return this server's own findings, for when the management service gives none. rc says why it
+ * gives none. no_system: all other servers have said that they belong to no system. */
 json_t *verdict_of_own(const json_t *system, int rc, bool no_system);
 
 #endif

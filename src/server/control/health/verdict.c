@@ -1,6 +1,7 @@
 /*
- * The findings that this server shows. They are those of the management service. If that does not
- * judge, the server says so, and adds what the states of the ranks tell.
+ * Adds the findings of health to this server's answers. They normally come from the management
+ * service. If that does not answer, the server makes a finding of that, and adds those that follow
+ * from the states of the ranks.
  */
 #include <stdcountof.h>
 
@@ -47,9 +48,10 @@ state_of(const json_t *member)
 	return state;
 }
 
-/* --- without a judgement --- */
+/* --- when the service gives no findings --- */
 
-/* Storage can be replaced only while the service is up. */
+/* Add the findings that follow from the ranks' states. Empty storage is left out while the service
+ * is down, because it can be replaced only while the service is up. */
 static void
 members_judge(struct findings *f, const json_t *members, bool up)
 {
@@ -128,7 +130,8 @@ verdict_of_own(const json_t *system, int rc, bool no_system)
 	return list;
 }
 
-/* The kind and the command stay, because playbooks act on them. The format then refuses. */
+/* If the "empty" storage holds data of the original DAOS, say that in the finding's text. Its kind
+ * and command stay, because playbooks act on them. The format then refuses. */
 static void
 original_explain(const struct api *api, json_t *finding)
 {
@@ -162,7 +165,7 @@ judge_here(struct api *api, const json_t *system, int rc)
 	return findings;
 }
 
-/* --- with one --- */
+/* --- when it does --- */
 
 static void
 members_update(json_t *members, const Health__Reply *rep)

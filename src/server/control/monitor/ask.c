@@ -124,8 +124,8 @@ pool_ask(struct session *s, const Mgmt__PoolInfo *info, uint64_t mask, uint64_t 
 	return rep;
 }
 
-/* For the space, the service asks all engines of the pool, and one of them may hang. The health of
- * the pools does not wait for that. */
+/* For a pool's space, the service asks all of its engines, and one of them may hang. So a pool that
+ * does not answer in time is asked again without its space. */
 Mgmt__PoolQueryRep **
 ask_pools(struct api *api, const Mgmt__PoolListRep *list, bool space)
 {

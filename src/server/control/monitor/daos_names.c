@@ -1,6 +1,6 @@
 /*
- * The metrics engine_* that the dashboard of DAOS reads, with its labels and units. It names pools
- * by uuid, and its counters have no suffix.
+ * Writes the metrics engine_* under the names, labels and units of the original DAOS, so that its
+ * dashboard works. They name pools by uuid, and their counters have no suffix.
  */
 #include <stdcountof.h>
 #include <stddef.h>
@@ -60,7 +60,8 @@ pools_write(const struct series *s)
 	}
 }
 
-/* A commit carries the updates of a transaction. */
+/* Add a shard's counts of one kind of request. Commits count as updates, because a commit carries
+ * the updates of a transaction. */
 static void
 shard_add(const Met__Shard *shard, size_t kind, struct op_stats *sum)
 {

@@ -11,7 +11,7 @@
 
 enum { EVENT_MAX = 100 };
 
-/* Keeps the list ordered, bounded and free of repetitions. */
+/* Insert an event, and keep the list ordered, bounded and free of repetitions. */
 static void
 event_add(json_t *events, uint64_t time_ms, uint32_t level, const char *source, const char *text)
 {

@@ -25,7 +25,8 @@ jobs_json(struct api *api)
 	return rows;
 }
 
-/* Jobs of different users can have the same labels. The first of them gets the sum. */
+/* Write the sample for row idx. Jobs of different users can have the same labels, and the first
+ * such row then gets their sum. */
 static void
 sample_write(FILE *out, const char *metric, const char *member, const json_t *rows, size_t idx)
 {

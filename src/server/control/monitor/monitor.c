@@ -61,7 +61,8 @@ static const struct web_page pages[] = {
     {0},
 };
 
-/* The server logs little, and all of it concerns its administrator. */
+/* Select the log messages that the status page shows as events. That is all except the history of
+ * changes, which names users. */
 static bool
 is_event(const struct log_rec *rec)
 {

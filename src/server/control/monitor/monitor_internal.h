@@ -1,4 +1,7 @@
-/* What the files of the monitor share. */
+/*
+ * The parts of the monitor, which serves daos_server's metrics and status page (README.md). ask.c
+ * collects the data, and the other files turn it into Prometheus text or JSON.
+ */
 #ifndef SERVER_CONTROL_MONITOR_INTERNAL_H
 #define SERVER_CONTROL_MONITOR_INTERNAL_H
 
@@ -14,12 +17,13 @@
 /* --- ask.c --- */
 
 struct engine_answer {
-	char uri[RPC_URI_MAX]; /* "": it is not asked */
+	char uri[RPC_URI_MAX]; /* "": the engine is not asked */
 	bool silent;           /* it was asked, and did not answer */
 	Met__Reply *reply;     /* or NULL */
 };
 
-/* One question to many engines, on threads of its own. */
+/* One query for the metrics of many engines. round_begin() starts threads that ask them in
+ * parallel, and round_wait() waits until `answers` is filled in. */
 enum { ASK_THREAD_MAX = 16 };
 struct engine_round {
 	struct net *net;
@@ -53,14 +57,14 @@ number_at(const json_t *object, const char *key)
 }
 /* --- exporter.c --- */
 
-/* What a scrape remembers for the time in which the management service is down. */
+/* The pools' labels from earlier scrapes, for use while the management service is down. */
 struct exporter {
 	pthread_mutex_t lock;
 	json_t *labels; /* of the pools, by uuid */
 };
 int exporter_write(struct exporter *exporter, struct api *api, FILE *out);
 
-/* --- daos_names.c --- */
+/* --- daos_names.c: metrics under the names that the original DAOS uses --- */
 
 void daos_names_write(FILE *out, const struct sup_engine *engines,
 		      const struct engine_answer *answers, uint32_t nr);
@@ -69,11 +73,12 @@ void daos_names_write(FILE *out, const struct sup_engine *engines,
 
 struct rates {
 	uint64_t sampled_ms;       /* monotonic */
-	struct rank_counts *ranks; /* as of then, ordered by rank */
+	struct rank_counts *ranks; /* the counters at that time, ordered by rank */
 	uint32_t rank_nr;
 	json_t *history; /* points of the plots, the oldest first */
 };
-/* Takes a sample. ranks: the page's objects, in the order of the answers; they get their rates. */
+/* Compute the rates since the last call. `ranks` has the status page's JSON object for each answer,
+ * in the same order, and the rates are added to those objects. */
 void rates_sample(struct rates *rates, json_t *ranks, const struct engine_answer *answers);
 void rates_fini(struct rates *rates);
 
@@ -85,21 +90,22 @@ void events_update(json_t **events, const json_t *ranks, const struct engine_ans
 /* --- usage.c --- */
 
 void usage_write(FILE *out, struct api *api);
-/* Return the rows that the page shows, or JSON's null. */
+/* Return the usage rows that the status page shows, or JSON's null. */
 json_t *usage_json(struct api *api);
 
 /* --- jobs.c --- */
 
 void jobs_write(FILE *out, struct api *api);
-/* As usage_json(). */
+/* Return the rows of jobs that the status page shows, or JSON's null. */
 json_t *jobs_json(struct api *api);
 
 /* --- status.c --- */
 
 struct status {
-	pthread_mutex_t lock; /* held while the system is asked: viewers share one round */
-	char *text;           /* the last document */
-	uint64_t made_ms;     /* monotonic */
+	/* Held while the document is being built, so that concurrent viewers share one query. */
+	pthread_mutex_t lock;
+	char *text;       /* the last document */
+	uint64_t made_ms; /* monotonic */
 	struct rates rates;
 	json_t *events;
 };

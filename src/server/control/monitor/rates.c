@@ -13,7 +13,7 @@ enum {
 	HISTORY_MS = 300000,
 };
 
-/* What programs ask for; copies between targets are left out. */
+/* The two plots. They count the requests of programs, and not those between targets. */
 enum side { SIDE_READ, SIDE_WRITE, SIDE_NR };
 struct rank_counts {
 	json_int_t rank;
@@ -34,7 +34,8 @@ counts_of(const Met__Reply *reply, struct rank_counts *counts)
 	}
 }
 
-/* False if a counter has fallen: the engine has restarted, or a pool was destroyed. */
+/* Subtract the earlier counts. Returns false if a counter has fallen, because the engine has
+ * restarted or a pool was destroyed. */
 static bool
 subtract(struct op_stats *now, const struct op_stats *before)
 {

@@ -1,4 +1,8 @@
-/* The document behind the status page, /status.json. README.md lists its members. */
+/*
+ * Builds /status.json, the document from which the status page is drawn. It asks the management
+ * service and the engines, and keeps the result for a second. README.md lists the document's
+ * members.
+ */
 #include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,7 +33,8 @@ is_listed(const json_t *numbers, json_int_t number)
 
 /* --- ranks --- */
 
-/* A rank that the service has given up may run, and can tell that its device has failed. */
+/* Return whether the rank is worth asking. Even one that the service has given up may run, and can
+ * tell that its device has failed. */
 static bool
 may_run(const json_t *member)
 {
@@ -41,7 +46,8 @@ may_run(const json_t *member)
 	return false;
 }
 
-/* A target that uses several drives tells in which roles they have failed. */
+/* Return the state of one drive, from the reports of its targets. A target that uses several drives
+ * tells in which roles they have failed. */
 static const char *
 drive_state(const Met__Reply *reply, const struct dev_roles *roles, uint32_t drive)
 {
@@ -60,7 +66,7 @@ drive_state(const Met__Reply *reply, const struct dev_roles *roles, uint32_t dri
 	return state;
 }
 
-/* JSON's null if the engine has not answered. */
+/* Describe an engine's drives. Returns JSON's null if the engine has not answered. */
 static json_t *
 drives_json(const Met__Reply *reply)
 {
@@ -164,7 +170,7 @@ pool_json(const Mgmt__PoolQueryRep *p)
 			 r != NULL ? json_integer((json_int_t)r->usable_bytes) : NULL);
 }
 
-/* JSON's null if they are not known. */
+/* Describe all pools. Returns JSON's null if they are not known. */
 static json_t *
 pools_json(struct api *api)
 {

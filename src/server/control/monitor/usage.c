@@ -1,6 +1,6 @@
 /*
- * Usage and quotas in the metrics and on the status page. Neither needs a certificate, so they name
- * owners and directories only with the setting telemetry_owners.
+ * Usage and quotas in the metrics and on the status page. Anybody can read both without a
+ * certificate, so they name owners and directories only with the setting telemetry_owners.
  */
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 
 enum { PAGE_ROWS = 12 };
 
-/* NULL if the service cannot tell soon. */
+/* Fetch the usage rows of all pools, or return NULL if the service does not answer soon. */
 static json_t *
 rows_get(struct api *api)
 {
@@ -36,7 +36,7 @@ may_name(const struct api *api, const json_t *row)
 	return api->c.conf->telemetry_owners == CONF_TRUE || is_kind(row, QUOTA_CONTAINER);
 }
 
-/* Of the limit that is nearest; -1 without any. */
+/* Return the used fraction of the row's fuller limit, or -1 if it has no limit. */
 static double
 used_part(const json_t *row)
 {
@@ -53,7 +53,7 @@ used_part(const json_t *row)
 	return most;
 }
 
-/* The rows of a pool follow each other. */
+/* Write the fullest quota of each type in each pool. The rows of a pool are adjacent. */
 static void
 fullest_write(FILE *out, const json_t *rows)
 {

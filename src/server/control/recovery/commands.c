@@ -1,4 +1,8 @@
-/* See commands.h. */
+/*
+ * The commands `daos_server ms status`, `ms recover` and `ms restore` (commands.h). This file reads
+ * their options and a backup file, and prints their results. survey.c finds out what the servers
+ * hold of the management service, and recover.c rebuilds the service from that.
+ */
 #include "server/control/recovery/commands.h"
 
 #include <errno.h>
@@ -256,7 +260,8 @@ saved_read(void *arg)
 			   &v->s->given);
 }
 
-/* An engine encrypts the state from before a conversion with the keys in its directory. */
+/* Read the state that an engine has saved before it converted the system. The engine encrypts that
+ * file with the keys in its directory. */
 static int
 unconverted_read(struct survey *s, const char *path, char why[CONF_ERR_LEN])
 {
@@ -350,7 +355,7 @@ static const struct cli_opt opts[] = {
     {"insecure", 'i', NULL, "ask the other servers without certificates", false},
     {0},
 };
-/* Each command has the options of the next, and more. */
+/* The commands share `opts`. Each has the options of the next command, and more. */
 const struct cli_cmd recovery_cmds[] = {
     {"restore", NULL, "rebuild the service from a backup", NULL, opts, NULL, run_restore, 0, 0},
     {"recover", NULL, "rebuild the service from this server's replica", NULL, opts + 1, NULL,

@@ -1,4 +1,4 @@
-/* daos_server ms: status, recover and restore. */
+/* The table of the subcommands of `daos_server ms`: status, recover and restore. */
 #ifndef SERVER_CONTROL_RECOVERY_COMMANDS_H
 #define SERVER_CONTROL_RECOVERY_COMMANDS_H
 

@@ -1,5 +1,11 @@
-/* See histories.h. Within one history a rank's mark only rises, and everything here follows from
- * that. */
+/*
+ * Finds out whether the system's ranks have two different histories, and prepares the recovered
+ * state for the one that is given up (histories.h).
+ *
+ * A rank's mark is an epoch above all that it has written, which the management service records
+ * (server/mgmt/leader/marks.c). Within one history a rank's mark only rises, and everything here
+ * follows from that.
+ */
 #include "server/control/recovery/histories.h"
 
 #include <stdio.h>
@@ -42,7 +48,8 @@ marks_take(struct state *st, const Rec__Holding *h)
 
 /* --- finding them --- */
 
-/* The rank's storage, if it has a recorded mark that the newest state lacks. */
+/* Return the rank's storage if it is ahead, which means that it has a recorded mark that the newest
+ * state lacks. Otherwise return NULL. */
 static const struct found *
 found_ahead(const struct survey *s, const struct st_rank *rank)
 {
@@ -59,10 +66,11 @@ found_ahead(const struct survey *s, const struct st_rank *rank)
 }
 
 /*
- * Both histories may have elected a leader in the same term. Raft then takes their logs for one,
- * and a returning replica appends the other history's last entries to its own. It looks as new as
- * the leader's and has the marks of both. Of such equals, that of the rank that has served last is
- * pure.
+ * Make sure that s->newest has only one history. Both histories may have elected a leader in the
+ * same term. Raft then takes their logs for one, and a returning replica appends the other
+ * history's last entries to its own. That replica looks as new as the leader's, and has the marks
+ * of both. Among replicas that look equally new, that of the rank that has served last has only one
+ * history.
  */
 static int
 newest_purify(struct survey *s)
@@ -92,7 +100,8 @@ newest_purify(struct survey *s)
 	return rc;
 }
 
-/* Consider an image of a rank that is ahead, if it is ahead too. */
+/* Make the image of a rank that is ahead the best candidate, if the image too has a higher mark for
+ * that rank, and is newer than *best. */
 static int
 ahead_consider(struct survey *s, const struct st_rank *rank, struct candidate c,
 	       struct candidate *best)
@@ -106,8 +115,9 @@ ahead_consider(struct survey *s, const struct st_rank *rank, struct candidate c,
 	return rc;
 }
 
-/* The other history's leader may have overwritten or continued the replica of such a rank, and so
- * may a pending recovery. Its copy is safe, because it has had no lease. */
+/* Find the newest image among the ranks that are ahead. The other history's leader may have
+ * overwritten or continued the replica of such a rank, and so may a pending recovery. The rank's
+ * copy of the state is safe, because the rank has had no lease. */
 static int
 newest_ahead(struct survey *s, struct candidate *best)
 {
@@ -142,7 +152,9 @@ newest_is_complete(const struct survey *s)
 	return false;
 }
 
-/* A copy or a lagging replica lacks the last marks too, but an earlier image never has more. */
+/* Return whether the other state has a higher mark for a rank that is ahead. It is then of another
+ * history. A copy or a lagging replica may lack the last marks, but an earlier image of the same
+ * history never has higher ones. */
 static bool
 contradicts_newest(const struct survey *s, const struct state *other)
 {
@@ -176,7 +188,7 @@ ranks_divide(const struct survey *s, struct history *ahead, struct history *newe
 	}
 }
 
-/* The last that one history knows of the other's ranks. */
+/* Return the highest mark that one history has for any rank of the other. */
 static uint64_t
 last_known(const struct history *one, const struct history *other)
 {
@@ -187,7 +199,8 @@ last_known(const struct history *one, const struct history *other)
 	return mark;
 }
 
-/* What cannot be examined counts as changed. */
+/* Return the mark of the last change that a user has made in the history `one` after common_to, or
+ * 0. A rank that cannot be examined counts as changed. */
 static uint64_t
 last_change(const struct survey *s, const struct history *one, const struct history *other,
 	    uint64_t common_to)
@@ -273,8 +286,8 @@ history_text(const struct history *one, char text[HISTORY_TEXT_LEN])
 
 /* --- the recovered state --- */
 
-/* The epoch above which a rank has the writes of this history. The second one began after a
- * restart, but the first went on at once, below a mark that both know. */
+/* Return the epoch above which a rank has the writes of this history. The second history began
+ * after a restart. The first went on at once, so its writes begin below a mark that both know. */
 static uint64_t
 parted_at(const struct histories *h, const struct history *one, uint32_t rank)
 {

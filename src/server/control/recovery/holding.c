@@ -1,4 +1,7 @@
-/* See holding.h. */
+/*
+ * Reads what an engine's storage holds of the management service, for a recovery (holding.h): the
+ * superblock, the replica, the copy of the service's state, and the news since that copy.
+ */
 #include "server/control/recovery/holding.h"
 
 #include <daos_errno.h>
@@ -7,7 +10,7 @@
 #include "server/control/storage/storage.h"
 #include "server/engine/storage/superblock.h"
 
-enum { READ_TRIES = 3 }; /* a running engine may be just writing */
+enum { READ_TRIES = 3 }; /* a running engine may be in the middle of a write */
 
 struct reading {
 	struct arena *arena;

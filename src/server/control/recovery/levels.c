@@ -1,4 +1,7 @@
-/* See levels.h. */
+/*
+ * Refuses a rolling restart into this release while the system or a pool is below feature level 10
+ * (levels.h).
+ */
 #include "server/control/recovery/levels.h"
 
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /*
- * A recovery: choose the newest state, refuse what would do harm, and write the one replica of the
- * new service. server/mgmt/recovery/README.md gives the reasons.
+ * Recovers the management service after it has lost its majority. It chooses the newest state,
+ * refuses what would do harm, and writes the one replica of the new service.
+ * server/mgmt/recovery/README.md gives the reasons.
  *
  * PENDING_FILE is written first and removed last. While it exists the server starts no engine
  * before it has done the recovery again, so an interruption at any point is harmless.
@@ -34,21 +35,22 @@
 #include "server/mgmt/recovery/reconcile.h"
 #include "server/mgmt/state/records/kept.h"
 
-/* Generations count time, so that two recoveries that know nothing of each other differ. */
+/* Each recovery begins a new generation of the service. Its number follows the time, so that two
+ * recoveries that know nothing of each other differ. */
 enum { GENERATION_FROM_S = 1767225600, GENERATION_S = 16, GENERATION_TIME_MAX = 1 << 26 };
 
 struct recovery {
 	struct survey *s;
 	bool force;
-	bool resumed;       /* by the server, from PENDING_FILE */
+	bool resumed;       /* a starting server redoes it, from PENDING_FILE */
 	uint32_t keep_rank; /* as in recover_run() */
 	struct histories histories;
-	const struct history *given_up;          /* of those, or NULL */
-	struct dev_dir *dirs[SERVER_ENGINE_MAX]; /* locked */
+	const struct history *given_up;          /* the one of them that is not kept, or NULL */
+	struct dev_dir *dirs[SERVER_ENGINE_MAX]; /* the engines' directories, locked */
 	struct candidate source;
 	struct candidate chosen;
 	struct state *st;
-	const struct found *home; /* gets the replica */
+	const struct found *home; /* the local rank that gets the new replica */
 	struct new_generation new_generation;
 	uint32_t silent_nr;
 	json_t *newer, *warnings;
@@ -60,7 +62,7 @@ line_add(const char *line, void *lines)
 	json_array_append_new(lines, cli_json_text(line));
 }
 
-/* Something that only --force gets past, which then is a warning. */
+/* Fail with this text and remedy, unless --force was given. Then the text becomes a warning. */
 static int
 doubt(struct recovery *r, const char *what, const char *remedy)
 {
@@ -135,7 +137,8 @@ version_known(const Rec__Holding *h)
 	return h->news != NULL && h->news->sys_version > copy ? h->news->sys_version : copy;
 }
 
-/* An engine that the last recovery could not ask may know more than that recovery did. */
+/* Return the storage of an engine that knows more than the last recovery did, or NULL. That
+ * recovery could not ask it. */
 static const struct found *
 overlooked(const struct survey *s)
 {
@@ -151,7 +154,8 @@ overlooked(const struct survey *s)
 	return NULL;
 }
 
-/* A recovery whose service has not run yet may be done again. */
+/* Return whether the state comes from a recovery whose service has not run yet. Such a recovery may
+ * be done again. */
 static bool
 is_unused(const struct state *st)
 {
@@ -229,7 +233,8 @@ history_choose(struct recovery *r)
 	return 0;
 }
 
-/* Nothing counts that such storage knows. */
+/* Return whether the storage belongs to a history that is given up. Nothing that it knows counts
+ * then. */
 static bool
 is_given_up(const struct recovery *r, const Rec__Holding *h)
 {
@@ -446,7 +451,8 @@ pending_remove(void *arg)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* First those whose storage is known to be gone, then the silent ones. */
+/* Mark the ranks down whose storage was not found: first those whose storage is known to be gone,
+ * then the silent ones. */
 static void
 absent_put_down(struct recovery *r, uint64_t now_ns)
 {
@@ -461,7 +467,8 @@ absent_put_down(struct recovery *r, uint64_t now_ns)
 	}
 }
 
-/* No service runs that could record this change. */
+/* Add the recovery to the history of changes in the state, because no service runs that could
+ * record it. */
 static int
 change_record_add(const struct recovery *r)
 {
@@ -507,14 +514,16 @@ service_write(void *arg)
 				r->chosen.image->index + 1, &image);
 	if (rc == 0)
 		rc = replica_write(co_xs(), dir, image, state_rank(r->st, r->new_generation.rank));
-	/* Old replicas beside the new one would start with it. */
+	/* Retire the old replicas on this server, which would otherwise start together with the new
+	 * one. */
 	for (uint32_t i = 0; rc == 0 && i < SERVER_ENGINE_MAX; i++)
 		if (r->dirs[i] != NULL)
 			(void)replica_retire(co_xs(), r->dirs[i], r->new_generation.generation);
 	return rc != 0 ? rc : pending_remove(r);
 }
 
-/* Root may run the command for a server that runs as another user. */
+/* Give the service's files to the owner of the engine's superblock. Root may run the command for a
+ * server that runs as another user. */
 static void
 files_hand_over(const char *path)
 {
@@ -546,7 +555,7 @@ write_step(struct recovery *r, int co_fn (*fn)(void *arg))
 				     path, err_text(rc));
 }
 
-/* --- the two ways in --- */
+/* --- the command, and its completion when the server starts --- */
 
 static int
 source_find(struct recovery *r)

@@ -1,4 +1,8 @@
-/* See survey.h. The other side is api/api_recovery.c. */
+/*
+ * Finds out what each engine of the system holds of the management service, while the service does
+ * not run (survey.h). It reads this server's storage, and asks the other servers, where
+ * api/api_recovery.c answers. From that it finds the newest state, and counts the intact replicas.
+ */
 #include "server/control/recovery/survey.h"
 
 #include <stdarg.h>
@@ -44,7 +48,8 @@ is_uuid(const ProtobufCBinaryData *data, const uuid_t uuid)
 	return data->len == sizeof(uuid_t) && uuid_compare(data->data, uuid) == 0;
 }
 
-/* A server may answer under several names. Returns 1 if the storage is of this system. */
+/* Add an engine's storage to s->found, unless it is there already, because a server may answer
+ * under several names. Returns 1 if the storage is of this system, and 0 if not. */
 static int
 found_add(struct survey *s, Rec__Holding *h, const char *host)
 {
@@ -269,7 +274,8 @@ survey_ask(struct survey *s)
 			return rc;
 		for (unsigned i = 0; i < s->conf->mgmt_svc_replicas_count; i++)
 			host_add(s, hosts, s->conf->mgmt_svc_replicas[i]);
-		/* After a move the state has the old addresses. */
+		/* Also ask those who have called the other servers. After servers have moved, the
+		 * state has their old addresses. */
 		for (size_t i = 0; i < json_array_size(s->callers); i++)
 			host_add(s, hosts, json_string_value(json_array_get(s->callers, i)));
 		for (uint32_t i = 0; s->st != NULL && i < s->st->rank_nr; i++)
@@ -300,7 +306,8 @@ survey_is_silent(const struct survey *s, const struct st_rank *rank)
 	if (rank->state == SYS_ST_REMOVED || survey_rank(s, rank) != NULL ||
 	    json_is_true(json_object_get(s->asked, rank->control_addr)))
 		return false;
-	/* This server is stopped, but all of its storage has been read. */
+	/* A server from which other storage was found is not silent. That covers this server, which
+	 * is stopped, but all of whose storage has been read. */
 	for (uint32_t i = 0; i < s->st->rank_nr; i++) {
 		const struct found *f = survey_rank(s, s->st->ranks[i]);
 

@@ -1,4 +1,8 @@
-/* What all servers of a system hold of its management service, as one of them finds it. */
+/*
+ * A survey collects what all servers of a system have stored of its management service, so that a
+ * recovery can choose the newest state. An image is that state in a file: a backup, a replica, or
+ * an engine's copy (server/mgmt/recovery/README.md).
+ */
 #ifndef SERVER_CONTROL_SURVEY_H
 #define SERVER_CONTROL_SURVEY_H
 
@@ -8,6 +12,7 @@
 
 enum { SURVEY_ERR_LEN = 1024 };
 
+/* What one engine's storage holds (holding.h), and on which server. */
 struct found {
 	Rec__Holding *h;
 	const char *host; /* NULL: this server */
@@ -15,8 +20,8 @@ struct found {
 
 /* An image, and where it is. */
 struct candidate {
-	Rec__Image *image;      /* of another server: without its state until it is fetched */
-	const struct found *at; /* NULL: it was given */
+	Rec__Image *image;      /* if it is on another server, its state is fetched later */
+	const struct found *at; /* NULL: it is the backup that the administrator gave */
 	bool is_replica;
 };
 
@@ -28,40 +33,43 @@ struct survey {
 	Rec__Image *given;    /* a backup, or NULL */
 	struct found **found; /* the storage of this system's ranks */
 	uint32_t found_nr;
-	json_t *asked;           /* by host: whether it has answered */
-	json_t *callers;         /* the hosts that have called those, as an array */
+	json_t *asked;           /* an object that says for each host whether it has answered */
+	json_t *callers;         /* an array of the hosts that have called the asked ones */
 	const char *service_at;  /* a server through which the service answers, or NULL */
-	const char *untrusted;   /* one that runs, but whose certificate is refused, or NULL */
-	struct candidate newest; /* image NULL: there is none */
-	struct state *st;        /* of newest */
+	const char *untrusted;   /* a running server whose certificate is refused, or NULL */
+	struct candidate newest; /* its image is NULL if there is none */
+	struct state *st;        /* the decoded state of `newest` */
 	char err[SURVEY_ERR_LEN];
 };
 
-/* Read this server's storage. The survey is for survey_fini() whatever the result. */
+/* Read this server's storage. Call survey_fini() even after a failure. */
 int survey_init(struct survey *s, const struct server_conf *conf);
 /* Ask the servers of the configuration, those that have called them, and those that the newest
  * image names. */
 int survey_ask(struct survey *s);
 void survey_fini(struct survey *s);
 
-/* Make c the best one if it is newer, and of at most this generation. */
+/* Replace *best by c if c is newer, and its generation is at most generation_max. Each recovery
+ * begins a new generation. */
 void survey_consider(struct candidate *best, struct candidate c, uint64_t generation_max);
 /* Return the newest image up to this generation. */
 struct candidate survey_newest(const struct survey *s, uint64_t generation_max);
-/* Fetches the image if it is on another server. *ret_st is a new state. */
+/* Decode an image into a new state, after fetching it if it is on another server. */
 int survey_state(struct survey *s, struct candidate *c, struct state **ret_st);
 
 const struct found *survey_rank(const struct survey *s, const struct st_rank *rank);
-/* Has neither its storage been seen, nor its server answered? */
+/* Tell whether nothing is known of a rank: its storage was not found, and its server did not
+ * answer. */
 bool survey_is_silent(const struct survey *s, const struct st_rank *rank);
-/* Tell whether another rank knows a mark that this storage lacks. */
+/* Tell whether this storage was reverted: another rank knows of a later epoch (mark) than it
+ * has. */
 bool survey_is_outdated(const struct survey *s, const struct found *f);
 
-/* The replicas that the newest state has. */
+/* Counts the replicas that the newest state lists, by their condition. */
 struct quorum {
 	uint32_t nr;
 	uint32_t intact_nr;
-	uint32_t outdated_nr; /* would be intact, but do not vote */
+	uint32_t outdated_nr; /* undamaged, but on reverted storage, so they do not vote */
 	uint32_t running_nr;  /* of the intact ones */
 	uint32_t silent_nr;
 };
@@ -70,7 +78,7 @@ struct quorum survey_quorum(const struct survey *s);
 /* Sets s->err, and returns rc. */
 int survey_fail(struct survey *s, int rc, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* "2026-03-14 09:00:00 UTC" */
+/* Format a time as in "2026-03-14 09:00:00 UTC". */
 const char *survey_time(uint64_t ms, char text[32]);
 
 #endif

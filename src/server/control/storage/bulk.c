@@ -1,4 +1,8 @@
-/* The devices of a bulk tier, one by one: see bulk.h. */
+/*
+ * Identifies, orders and replaces the devices of an engine's bulk tier (bulk.h). A place is one
+ * position in the engine's list of devices. Its mark, in MARKS_FILE, has the generation of the
+ * device that belongs there, and whether that is faulty.
+ */
 #include "server/control/storage/bulk.h"
 
 #include <errno.h>
@@ -86,7 +90,8 @@ bulk_next_generation(const struct conf_engine *e, unsigned idx)
 
 /* --- what is there --- */
 
-/* Returns one more than the place of the first file that belongs on a device. */
+/* A callback for listings. Returns 0 for a file that belongs on no device. Otherwise it returns one
+ * more than the place where the file belongs, which ends the listing. */
 static int
 first_place(const char *name, uint64_t size, void *arg)
 {
@@ -98,7 +103,8 @@ first_place(const char *name, uint64_t size, void *arg)
 	return 1 + (int)dev_roles_device(roles, role, strtoul(strchr(name, '.') + 1, NULL, 10));
 }
 
-/* 0: it has no such files. */
+/* Return one more than the place that the files at this path belong to, 0 if it has no such files,
+ * or an error. */
 static int
 places_first(const struct conf_engine *e, const char *path)
 {
@@ -182,7 +188,7 @@ bulk_identify(const struct conf_engine *e, unsigned idx, const char *name, char 
 	return BULK_OWN;
 }
 
-/* The engine itself finds out what a directory lacks. */
+/* A directory is not examined here, because the engine itself finds out what it lacks. */
 int
 bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN])
 {
@@ -207,7 +213,8 @@ bulk_name_for(const struct conf_engine *e, uint32_t role, uint32_t target)
 	return role == DEV_ROLE_DATA ? "" : e->scm_dir;
 }
 
-/* bulk_nr: nothing tells. -DER_NOMEM. */
+/* Return the place that a device's label or files show, e->bulk_nr if nothing shows it, or
+ * -DER_NOMEM. */
 static int
 place_of(const struct conf_engine *e, const struct conf_bulk *b)
 {
@@ -266,7 +273,8 @@ lists(const struct conf_engine *e, const char *name)
 	return false;
 }
 
-/* The names that have come take the places of those that have gone, in their order. */
+/* Return the name for place idx in the newer configuration `now`. The names that have come take the
+ * places of those that have gone, in their order. */
 static const char *
 successor(const struct conf_engine *e, const struct conf_engine *now, unsigned idx)
 {

@@ -1,4 +1,8 @@
-/* daos_server config, nvme and scm: see commands.h. */
+/*
+ * The commands `daos_server nvme`, `scm` and `config` (commands.h). They list and inspect this
+ * machine's drives, give SSDs back from SPDK to the kernel, and generate a configuration. None of
+ * them needs a running server.
+ */
 #include "server/control/storage/commands.h"
 
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* The commands of daos_server for this machine's drives. They need no running server. */
+/*
+ * The tables of the subcommands of daos_server for this machine's drives. They need no running
+ * server.
+ */
 #ifndef SERVER_CONTROL_STORAGE_COMMANDS_H
 #define SERVER_CONTROL_STORAGE_COMMANDS_H
 

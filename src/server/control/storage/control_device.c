@@ -1,8 +1,9 @@
 /*
- * The device in control_metadata, which holds the own files of engines on a server without a disk.
+ * Checks, formats and mounts the device that the setting control_metadata names. It holds the
+ * engines' own files on a server without a system disk.
  *
  * Invariants: a mount hides no file, and only a blank device is formatted, even with --force. No
- * fault of the device stops the server, because releases up to 5.0.0 ignored the key and their
+ * fault of the device stops the server, because releases up to 5.0.0 ignored that setting and their
  * engines must start. Such a fault refuses a new format instead.
  */
 #define LOG_FACILITY "control"
@@ -120,7 +121,7 @@ contents_state(const struct device *d, char why[CONF_ERR_LEN])
 	return BLANK;
 }
 
-/* why is set for UNUSABLE. */
+/* Find out the state of the device. `why` is set for UNUSABLE. */
 static enum state
 state_of(const struct server_conf *conf, struct device *d, char why[CONF_ERR_LEN])
 {

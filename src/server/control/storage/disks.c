@@ -1,4 +1,7 @@
-/* The machine's block devices: see disks.h. */
+/*
+ * Finds the machine's block devices in sysfs (disks.h). It translates PCI addresses into paths,
+ * lists the drives for a scan, and gives drives back from SPDK to the kernel's driver.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -17,7 +20,7 @@ enum { VALUE_LEN = 256, SECTOR_BYTES = 512, VMD_DEPTH_MAX = 6 /* levels of bridg
 
 /* --- sysfs --- */
 
-/* Without a match, an empty list. */
+/* Find the paths that match a pattern. Without a match, the list is empty. */
 static void __attribute__((format(printf, 2, 3))) paths_find(glob_t *g, const char *fmt, ...)
 {
 	char pattern[PATH_MAX];
@@ -55,7 +58,7 @@ number_of(const char *dir, const char *name)
 	char value[VALUE_LEN];
 	long long number = strtoll(value_of(dir, name, "", value), NULL, 10);
 
-	return number > 0 ? number : 0; /* numa_node is -1 on a machine with one */
+	return number > 0 ? number : 0; /* numa_node is -1 on a machine with one NUMA node */
 }
 
 /* A namespace's name in /dev. With multipath, nvme0c1n2 is a hidden path to nvme0n2. */
@@ -72,7 +75,7 @@ namespace_name(const char *dir, char name[VALUE_LEN])
 
 /* --- by PCI address --- */
 
-/* As sysfs writes it. */
+/* Write a PCI address as sysfs does. Returns false if the text is none. */
 static bool
 pci_normalize(const char *text, char address[VALUE_LEN])
 {
@@ -229,7 +232,7 @@ is_mounted(const char *name)
 	return value_of("/proc/self", "mounts", prefix, rest)[0] != '\0';
 }
 
-/* Mounted, partitioned, or part of another device. */
+/* Returns true if the disk is mounted, partitioned, or part of another device. */
 static bool
 in_use(const char *sysfs, const char *name)
 {

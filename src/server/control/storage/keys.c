@@ -1,4 +1,7 @@
-/* See keys.h. */
+/*
+ * Checks the master keys of encrypted storage, and encrypts and decrypts backups of the management
+ * service (keys.h).
+ */
 #include "server/control/storage/keys.h"
 
 #include <assert.h>
@@ -48,7 +51,8 @@ same_text(const char *a, const char *b)
 	return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-/* A mistake in the list would otherwise give a backup whose key nobody has kept. */
+/* Check that the keys open the storage of the engines that use them. A mistake in the list of keys
+ * would otherwise give a backup whose key nobody has kept. */
 static int
 backup_keys_check(const struct server_conf *conf, const struct master_keys *keys,
 		  char err[CONF_ERR_LEN])

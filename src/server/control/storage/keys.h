@@ -1,17 +1,21 @@
-/* What daos_server does with master keys. It holds them only during these calls. */
+/*
+ * Checks the master keys of encrypted storage, and encrypts backups of the management service with
+ * them. daos_server holds the keys in memory only during these calls.
+ */
 #ifndef SERVER_CONTROL_KEYS_H
 #define SERVER_CONTROL_KEYS_H
 
 #include "server/control/config/server_conf.h"
 #include "server/mgmt/state/state.h"
 
-/* Can each engine read its keys, and do they open its storage? Changes nothing. */
+/* Check that each engine's keys can be read, and that they open its storage. This changes
+ * nothing. */
 int keys_check(const struct server_conf *conf, char err[CONF_ERR_LEN]);
 
-/* The key of a backup is the server's, or else that of its first engine that has one. */
+/* A backup uses the server's master key, or else that of the first engine that has one. */
 
-/* Replace the bytes by their envelope. Returns 1, or 0 if there is no key and they stay plain.
- * Refuses a list of keys that does not open the storage of the engines that use it. */
+/* Encrypt a backup in place. Returns 1, or 0 if no key is configured and the backup stays plain. It
+ * fails if the keys do not open the storage of the engines that use them. */
 int keys_encrypt_backup(const struct server_conf *conf, struct blob *backup, uint32_t *ret_key_id,
 			char err[CONF_ERR_LEN]);
 /* Decrypt a backup; a plain one stays as it is. err is set only with -DER_BAD_CERT. Other results

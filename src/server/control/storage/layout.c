@@ -1,4 +1,7 @@
-/* The places of logs and metadata: see layout.h. */
+/*
+ * Decides whether an engine keeps its pools' logs and metadata in scm_mount or on its devices, and
+ * stores that choice (layout.h).
+ */
 #include "server/control/storage/layout.h"
 
 #include <errno.h>

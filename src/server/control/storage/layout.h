@@ -3,7 +3,7 @@
  *
  * By default they are in scm_mount, beside the engine's own files. With the roles "wal" and "meta"
  * they are on the devices (by_roles), and the engine's own files have a directory of their own.
- * Earlier releases do not look there, so they refuse the devices.
+ * Earlier releases do not look in that directory, so they refuse the devices.
  *
  * Invariant: formatting fixes the layout. No later bdev_roles moves a file or hides one.
  */
@@ -12,22 +12,25 @@
 
 #include "server/control/config/server_conf.h"
 
-/* The name of that directory. In control_metadata, the engine's index follows. */
+/* The name of the directory for the engine's own files. Under control_metadata, the engine's index
+ * is appended. */
 #define LAYOUT_DIR "daos_engine"
 
-/* Sets scm_dir and by_roles. wanted: the roles besides "data" that the configuration names.
- * meta_device: the one that releases up to 4.0.0 would mount on scm_mount, or NULL. */
+/* Choose the layout, and set e->scm_dir and e->by_roles. `wanted` has the configured roles other
+ * than "data". meta_device is the device that releases up to 4.0.0 would mount on scm_mount, or
+ * NULL. */
 int layout_choose(struct server_conf *conf, struct conf_engine *e, uint32_t wanted,
 		  const char *meta_device, char err[CONF_ERR_LEN]);
 /* Replace the configured roles by those that the storage was formatted with. */
 int layout_restore(const struct server_conf *conf, struct conf_engine *e, const char *key,
 		   char err[CONF_ERR_LEN]);
 
-/* The order does not count, because each device's label tells its place. */
+/* Compare the roles of two lists of devices. Their order does not matter, because each device's
+ * label says where in the list it belongs. */
 bool layout_roles_equal(const struct dev_roles *a, const struct dev_roles *b);
 /* Tells whether the engine has roles, and a reboot would lose its own files. */
 bool layout_is_in_memory(const struct conf_engine *e);
-/* Tells whether its logs are on block devices that hold nothing else. */
+/* Tell whether the engine's logs are on block devices that hold nothing else. */
 bool layout_has_log_drives(const struct conf_engine *e);
 /* Return the largest preferred write size among the block devices with its logs, or 0. */
 uint32_t layout_log_write_bytes(const struct conf_engine *e);

@@ -15,7 +15,8 @@
 
 enum { WALK_FD_NR = 16 };
 
-/* DAOS has a directory for each pool, named by the uuid. Our files have a suffix after it. */
+/* Tell whether the original DAOS uses this file name. It has a directory for each pool, named by
+ * the uuid. Our files have a suffix after the uuid. */
 static bool
 is_original(const char *name)
 {
@@ -29,7 +30,8 @@ is_original(const char *name)
 	return uuid_parse(name, pool) == 0;
 }
 
-/* Releases up to 4.0.0 put their files beside those of DAOS, and such an engine goes on serving. */
+/* A directory with files of both does not count. Releases up to 4.0.0 put their files beside those
+ * of DAOS, and such an engine must go on serving. */
 bool
 original_found(const char *dir)
 {
@@ -77,7 +79,7 @@ original_erase(const struct conf_engine *e, char err[CONF_ERR_LEN])
 	if (is_on_own_device(e)) {
 		if (umount(e->scm_mount) == 0)
 			return 0;
-		if (errno != EPERM) /* otherwise the administrator mounts it */
+		if (errno != EPERM) /* with EPERM, it is the administrator who mounts it */
 			return refuse(err, -DER_BUSY, "cannot unmount %.200s: %s; stop DAOS first",
 				      e->scm_mount, strerror(errno));
 	}

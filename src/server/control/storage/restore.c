@@ -1,4 +1,9 @@
-/* Restoring an engine's directory from its drives: see restore.h. */
+/*
+ * Restores an engine's directory from its drives (restore.h). An engine with metadata on its drives
+ * keeps a mirror of its small files on each of them. If its directory is empty, this file reads the
+ * mirrors, checks that they are of one engine and fit the configuration, and writes the newest into
+ * the directory.
+ */
 #include "server/control/storage/restore.h"
 
 #include <errno.h>
@@ -26,10 +31,10 @@
 
 struct drive {
 	const char *name;
-	uuid_t set;          /* of its label, or null */
+	uuid_t set;          /* the set of drives that its label names, or null */
 	bool in_use;         /* by a process or a mount */
 	Rec__Mirror *mirror; /* of MIRROR_ENGINE, or NULL */
-	int rc;              /* of reading it */
+	int rc;              /* the result of reading that mirror */
 };
 
 /* What the drives of one engine hold. */
@@ -101,7 +106,8 @@ engine_read(struct holdings *h, const struct conf_bulk *b, struct drive *d)
 		h->newest = d;
 }
 
-/* A state can be large, so only the newest stays in memory. */
+/* Read the drive's mirror of the management service's files. A state can be large, so only the
+ * newest stays in memory. */
 static void co_fn
 service_read(struct holdings *h, struct drive *d)
 {
@@ -147,7 +153,8 @@ roles_of(const Rec__Mirror *mirror)
 	return dev_roles_parse(digits, strcspn(digits, "\n"));
 }
 
-/* *ret_nr: the drives that belong to the engine of the newest mirror. */
+/* Check that no drive is of another engine, or in use. *ret_nr is the number of drives that belong
+ * to the engine of the newest mirror. */
 static int
 drives_check(const struct holdings *h, uint32_t *ret_nr, char why[CONF_ERR_LEN])
 {
@@ -173,7 +180,8 @@ drives_check(const struct holdings *h, uint32_t *ret_nr, char why[CONF_ERR_LEN])
 	return 0;
 }
 
-/* A drive that was replaced and is used again elsewhere must not bring its rank along. */
+/* Demand that most of the engine's drives are here. A drive that was replaced, and is used again in
+ * another server, must not make that server restore the rank. */
 static int
 majority_check(const struct holdings *h, uint32_t nr, uint32_t all_nr, char why[CONF_ERR_LEN])
 {
@@ -273,7 +281,8 @@ directory_write(const struct server_conf *conf, const struct holdings *h, char w
 	return 0;
 }
 
-/* 1: it is restored, or could be. 0: the drives have no mirror. */
+/* Restore the engine's directory, or only check that. Returns 1 if it is restored or could be, 0 if
+ * the drives have no mirror, or an error. */
 static int
 restore(const struct server_conf *conf, const struct conf_engine *e, bool only_check,
 	char why[CONF_ERR_LEN])
@@ -412,7 +421,8 @@ exists(const struct conf_engine *e, const char *name)
 	return access(path_of(e, name, path), F_OK) == 0;
 }
 
-/* A restoration that was interrupted begins again. */
+/* Return whether the engine's directory has to be restored. That is also so after a restoration
+ * that was interrupted. */
 static bool
 is_empty(const struct conf_engine *e)
 {
@@ -503,7 +513,8 @@ restore_confirm(const struct conf_engine *e)
 		(void)path_sync(e->scm_dir);
 }
 
-/* A format goes by the configuration, and an engine by the places that its drives have. */
+/* Exchange the two orders of the engine's drives. A format goes by the order in the configuration,
+ * and an engine by the places that its drives have. */
 static void
 places_swap(struct conf_engine *e)
 {

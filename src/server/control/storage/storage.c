@@ -1,4 +1,8 @@
-/* The state of an engine's storage, and formatting it: see storage.h. */
+/*
+ * Tells whether an engine's storage is formatted, and formats it (storage.h). It refuses to
+ * overwrite a device that holds data, unless the administrator insists. When daos_server starts,
+ * this file also checks the configured devices and mounts those for metadata.
+ */
 #define LOG_FACILITY "control"
 #include <dirent.h>
 #include <errno.h>
@@ -28,8 +32,9 @@
 #include "server/mgmt/recovery/image.h"
 
 /*
- * An engine whose files were deleted goes on creating these until it stops. They hold no data of
- * pools, and nothing can use them without the other files.
+ * Return whether this is one of the files that an engine goes on creating after its files were
+ * deleted, until it stops. They hold no data of pools, and nothing can use them without the other
+ * files.
  */
 static bool
 is_leftover(const char *name)
@@ -66,7 +71,8 @@ storage_formatted(const char *dir)
 	struct dirent *e;
 	bool found = false;
 
-	/* A directory that counts as empty leads to a format, so a shortage must not decide. */
+	/* A directory that counts as empty leads to a format, so a lack of memory or descriptors
+	 * must not make it count as empty. */
 	if (d == NULL && (errno == EMFILE || errno == ENFILE || errno == ENOMEM))
 		return access(dir, F_OK) == 0;
 	while (d != NULL && !found && (e = readdir(d)) != NULL)
@@ -87,9 +93,9 @@ storage_has_replica(const char *dir)
 	return access(path, F_OK) == 0;
 }
 
-/* --- the set --- */
+/* --- the set: a uuid that the labels of all the engine's devices share --- */
 
-/* Zero if there is none. */
+/* Read the uuid of the engine's set. It is zero if there is none. */
 static void
 set_read(const struct conf_engine *e, uuid_t set)
 {
@@ -237,7 +243,7 @@ device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e
 	return 0;
 }
 
-/* *ret_needed: it has to be formatted. */
+/* Check whether a bulk device has to be formatted (*ret_needed), and if so, whether it may be. */
 static int
 bulk_check(const struct server_conf *conf, const struct conf_engine *e, const struct conf_bulk *b,
 	   struct format_opts opts, struct device *d, bool *ret_needed, char err[CONF_ERR_LEN])
@@ -340,7 +346,8 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 	       char err[CONF_ERR_LEN])
 {
 	bool anew = !storage_formatted(e->scm_dir);
-	bool numbered = !anew || e->by_roles; /* the label tells the place, and so the roles */
+	/* The generation in a device's label tells its place, and so its roles. */
+	bool numbered = !anew || e->by_roles;
 	int rc = storage_format_check(conf, e, opts, err);
 
 	if (rc == 0 && anew)
@@ -373,7 +380,7 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 
 /* --- when the server starts --- */
 
-/* scm_attach() reports what fails here. */
+/* A failure is not reported here, because scm_attach() reports it later. */
 bool
 storage_mount_early(const struct server_conf *conf)
 {
@@ -406,7 +413,9 @@ seen_add(const struct server_conf *conf, struct seen *seen, const struct device 
 	return 0;
 }
 
-/* The first release used scm_mount as a plain directory, whatever the class and scm_list said. */
+/* Check and mount the device of the engine's metadata. A directory that holds data without a mount
+ * stays as it is. The first release used scm_mount as a plain directory, whatever the class and
+ * scm_list said. */
 static int
 scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
 	   char err[CONF_ERR_LEN])
@@ -439,7 +448,8 @@ scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
 	return rc;
 }
 
-/* A formatted engine that has lost a device does not keep the others from starting. */
+/* Check one entry of the bulk tier. A missing device of a formatted engine is no error, so that it
+ * does not keep the other engines from starting. */
 static int
 bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const struct conf_bulk *b,
 	    struct seen *seen, char err[CONF_ERR_LEN])

@@ -1,5 +1,6 @@
 /*
- * The storage of an engine, seen from outside: its state, formatting it, and its free space.
+ * daos_server's view of an engine's storage: checking its state, formatting it, and measuring its
+ * free space.
  *
  * The metadata tier is a directory, on which the server may mount a device or a tmpfs. The bulk
  * tier is directories or block devices (store/dev/block.h). A random id, the set, ties the devices
@@ -12,22 +13,22 @@
 #include "server/control/config/server_conf.h"
 #include "store/dev/dev.h"
 
-/* Mounts the devices whose files decide what the configuration means. True: it has mounted one, and
- * the caller must load the configuration again. */
+/* Mount the devices whose files affect how the configuration is interpreted. Returns true if it has
+ * mounted one, and the caller must then load the configuration again. */
 bool storage_mount_early(const struct server_conf *conf);
 /* When the server starts: check the devices of all engines, and mount formatted metadata tiers. */
 int storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN]);
-/* Report what that would find wrong with bdev_list. It changes nothing. */
+/* Report what storage_attach() would find wrong with bdev_list, without changing anything. */
 int storage_attach_check(const struct server_conf *conf, char err[CONF_ERR_LEN]);
 
 /* Has an engine stored anything in this directory? */
 bool storage_formatted(const char *dir);
-/* Is a replica of the management service among it? */
+/* Does this directory have a replica of the management service? */
 bool storage_has_replica(const char *dir);
 
 enum storage_state {
 	STORAGE_READY,      /* though the engine may have to do without some devices (bulk.h) */
-	STORAGE_EMPTY,      /* the metadata tier is */
+	STORAGE_EMPTY,      /* the metadata tier is empty */
 	STORAGE_INCOMPLETE, /* all devices of the bulk tier are missing, blank, or other ones */
 };
 /* Return the state of an engine's storage. why is set for STORAGE_INCOMPLETE. */
@@ -44,7 +45,7 @@ bool original_found(const char *dir);
 /* Would storage_format() go ahead? It changes nothing. */
 int storage_format_check(const struct server_conf *conf, const struct conf_engine *e,
 			 struct format_opts opts, char err[CONF_ERR_LEN]);
-/* Mount and label what is not ready; the engine does the rest. */
+/* Mount and label the devices that need it. The engine creates its files when it starts. */
 int storage_format(const struct server_conf *conf, const struct conf_engine *e,
 		   struct format_opts opts, char err[CONF_ERR_LEN]);
 

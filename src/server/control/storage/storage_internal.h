@@ -1,4 +1,7 @@
-/* What the files of this folder share. */
+/*
+ * Probing, checking and formatting single devices. Only the files of server/control/storage use
+ * this.
+ */
 #ifndef SERVER_CONTROL_STORAGE_INTERNAL_H
 #define SERVER_CONTROL_STORAGE_INTERNAL_H
 
@@ -11,6 +14,7 @@
 
 #define refuse(err, rc, ...) (snprintf(err, CONF_ERR_LEN, __VA_ARGS__), rc)
 
+/* A configured block device, and what device_probe() has found on it. */
 struct device {
 	const char *name; /* as configured */
 	char path[PATH_MAX];
@@ -20,7 +24,8 @@ struct device {
 
 /* --- storage.c --- */
 int device_probe(const char *name, struct device *d, char err[CONF_ERR_LEN]);
-/* Say that a shortage has kept a device from being read, and return -DER_NOMEM. */
+/* Write to err that the device could not be read for lack of memory or descriptors, and return
+ * -DER_NOMEM. */
 int device_unread(const char *name, char err[CONF_ERR_LEN]);
 /* Does it have the label of this engine? */
 bool device_is_of(const struct device *d, const struct conf_engine *e);
@@ -29,8 +34,8 @@ int device_may_overwrite(const struct server_conf *conf, const struct conf_engin
 int device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
 		  bool signs, char err[CONF_ERR_LEN]);
 
-/* --- control_device.c --- */
-/* Mounts the device of control_metadata if it has a file system. True: it has done that. */
+/* --- control_device.c: the device of the setting control_metadata --- */
+/* Mount the device if it has a file system. Returns true if this call has mounted it. */
 bool control_device_mount(const struct server_conf *conf);
 /* Adds a warning to the configuration if the device cannot be used. */
 void control_device_warn(const struct server_conf *conf);
@@ -41,7 +46,7 @@ int control_device_check(const struct server_conf *conf, const struct conf_engin
 int control_device_format(const struct server_conf *conf, const struct conf_engine *e,
 			  char err[CONF_ERR_LEN]);
 
-/* --- original.c --- */
+/* --- original.c: storage that the original DAOS has left --- */
 int original_erase(const struct conf_engine *e, char err[CONF_ERR_LEN]);
 
 /* --- storage_space.c --- */
@@ -50,12 +55,13 @@ int device_check_size(const struct conf_engine *e, unsigned idx, const struct de
 		      char err[CONF_ERR_LEN]);
 
 /* --- bulk.c --- */
-/* Is it the device that belongs at this place? If not, why says what it is. */
+/* Tell whether d is the device that belongs at index idx of the engine's list. If not, `why` says
+ * what it is. */
 bool bulk_is_own(const struct conf_engine *e, unsigned idx, const struct device *d,
 		 char why[CONF_ERR_LEN]);
-/* Put the devices at the places that they had, whatever their names are now. */
+/* Sort the engine's devices into the order that they had, whatever their names are now. */
 int bulk_sort(struct conf_engine *e, char err[CONF_ERR_LEN]);
-/* Remove the marks of the engine's devices, because it starts with empty storage. */
+/* Remove the struct bulk_mark of all the engine's devices, because it starts with empty storage. */
 void bulk_marks_forget(const struct conf_engine *e);
 
 #endif

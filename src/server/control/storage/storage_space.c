@@ -1,5 +1,5 @@
 /*
- * How much of an engine's storage a new pool can take: see storage.h.
+ * Computes how much of an engine's storage a new pool can take (storage.h).
  *
  * The numbers come from the storage itself, so they are current and need no running engine. Tiers
  * without a configured size that share a file system each count an equal part of it.
@@ -21,11 +21,13 @@
 #define MIB (1ull << 20)
 
 enum {
-	LOG_MIB = VOS_LOG_BASE_MAX >> 20, /* or half of a target's metadata, if that is less */
+	LOG_MIB = VOS_LOG_BASE_MAX >> 20, /* of a target; at most half of its metadata */
 	SERVICE_MIB = 64,                 /* for a replica of the management service */
-	LEAST_MIB = 16,                   /* of a target's metadata, and of its data */
-	META_PART = 16,         /* of a device that also holds data; about the default of a pool */
-	FILE_SYSTEM_PART = 256, /* one part in so many is for the file system's own records */
+	LEAST_MIB = 16,                   /* the least metadata of a target, and its least data */
+	/* Metadata gets 1/META_PART of a device that also holds data. That is about a pool's
+	 * default. */
+	META_PART = 16,
+	FILE_SYSTEM_PART = 256, /* the file system's own records take 1/256 */
 };
 
 struct dev_dir *
@@ -82,7 +84,7 @@ taken_add(const char *name, uint64_t size, void *arg)
 	return 0;
 }
 
-/* One directory or device; also adds what pools have taken there. */
+/* Return the space of one directory or device, and add what pools have taken there to *taken. */
 static struct tier_space
 part_space(const struct server_conf *conf, const struct conf_bulk *part, bool sized,
 	   struct taken *taken)
@@ -135,7 +137,7 @@ device_check_size(const struct conf_engine *e, unsigned idx, const struct device
 		      least / MIB);
 }
 
-/* What so many bytes of a device leave for the role "meta" or "data". */
+/* Return how much of these bytes of a device is left for the role "meta" or "data". */
 static uint64_t
 role_share(const struct conf_engine *e, unsigned idx, uint32_t role, uint64_t bytes)
 {
@@ -149,7 +151,8 @@ role_share(const struct conf_engine *e, unsigned idx, uint32_t role, uint64_t by
 	return role == DEV_ROLE_META ? meta : room - meta;
 }
 
-/* All targets take the same, so the fullest part decides. */
+/* Return the space for one role, over all targets. Each target takes the same, so the fullest
+ * device decides. */
 static struct tier_space
 role_space(const struct server_conf *conf, const struct conf_engine *e, uint32_t role, bool sized,
 	   struct taken *taken)

@@ -1,4 +1,7 @@
-/* The drives behind an Intel VMD: see vmd.h. */
+/*
+ * Expands the address of an Intel Volume Management Device (VMD) in bdev_list into the drives
+ * behind it, and records those drives at a format (vmd.h).
+ */
 #include "server/control/storage/vmd.h"
 
 #include <errno.h>
@@ -33,7 +36,8 @@ recorded_behind(const struct conf_engine *e, const char *address)
 	return names;
 }
 
-/* A drive in another slot takes the place of a recorded one that is gone. */
+/* Return the drives that the format recorded behind a VMD, or without a record those that are
+ * present. A new drive in another slot replaces a recorded one that is gone. */
 static json_t *
 drives_behind(const struct conf_engine *e, const char *address)
 {

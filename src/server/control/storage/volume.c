@@ -1,4 +1,7 @@
-/* File systems on block devices: see volume.h. */
+/*
+ * Recognizes, creates and mounts the file systems that hold an engine's metadata, and finds out
+ * what a directory is stored on (volume.h).
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
@@ -30,7 +33,8 @@ is_ours(const struct dev_signature *sig, void *arg)
 	return strcmp(sig->type, "ext4") == 0 && strcmp(sig->label, LABEL) == 0;
 }
 
-/* An ext4 begins with its own metadata. Farther in, files may hold anything. */
+/* Tell whether another program wrote this signature. Only the first MiB counts, which is ext4's own
+ * metadata. Beyond it, the signature could be the contents of a file. */
 static bool
 is_foreign(const struct dev_signature *sig, void *arg)
 {
@@ -58,7 +62,8 @@ is_file_system(const struct dev_signature *sig, void *arg)
 	return sig->is_file_system;
 }
 
-/* libblkid finds a member of a RAID before the file system that shows through it. */
+/* Only the first signature counts, because libblkid reports a RAID member before the file system
+ * that is visible on it. */
 bool
 volume_has_file_system(const char *device)
 {

@@ -4,9 +4,10 @@
 
 #include <stdint.h>
 
-/* Did volume_create() make it, and has nobody else written a signature since? */
+/* Tell whether volume_create() made the device's file system, and no other signature has been
+ * written since. */
 bool volume_is_ours(const char *device);
-/* Tells whether it has a file system that volume_mount() can try. */
+/* Tell whether the device has a file system that volume_mount() can try. */
 bool volume_has_file_system(const char *device);
 /* Check that the device is unused. -EBUSY: it is mounted or open exclusively. */
 int volume_idle(const char *device);
@@ -20,7 +21,8 @@ bool volume_is_mounted_at(const char *dir);
 /* These two also take a directory that has yet to be created. */
 /* Tells whether the directory lies on the device. */
 bool volume_holds(const char *device, const char *dir);
-/* Returns what keeps the directory in memory, as in "a tmpfs", or NULL. */
+/* If the directory is only in memory, return what holds it, as in "a tmpfs". Otherwise return
+ * NULL. */
 const char *volume_memory_kind(const char *dir);
 
 #endif

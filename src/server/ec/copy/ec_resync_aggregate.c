@@ -21,8 +21,9 @@
 
 enum { CALL_MS = 2000 }; /* after this the resync continues without the reply */
 
-/* The group's only absent member must be resyncing, and no member may be moving. The group must not
- * have been rolled back to older copies, whose members may disagree even after a copy. */
+/* Tell whether the group may be aggregated during a resync. Its only absent member must be
+ * resyncing, and no member may be moving. The group must not have been rolled back to older copies,
+ * whose members may disagree even after a copy. */
 static bool
 may_aggregate(const struct ec_bound *b)
 {

@@ -1,10 +1,10 @@
 /*
- * The punch of a small erasure-coded file goes only to the members that store it.
+ * Finds the members that store a small erasure-coded file, so that its punch goes only to them.
  *
- * A parity member has a replica or a hole for every record of a stripe without parity, and an
- * extent list of an incomplete stripe with parity, so it knows those members. It reads just below
- * the punch's epoch, with a read timestamp on the object, and the other participants record that
- * too. No write can then commit below the punch on a member that it leaves out.
+ * A parity member knows those members. For a stripe without parity, it has a replica or a hole for
+ * every record. For an incomplete stripe with parity, it has the list of extents. It reads just
+ * below the punch's epoch, with a read timestamp on the object, and the other participants record
+ * that too. No write can then commit below the punch on a member that it leaves out.
  */
 #define LOG_FACILITY "object"
 
@@ -38,7 +38,7 @@ only_key_take(const struct vos_entry *entry, void *arg)
 	return 0;
 }
 
-/* The epoch of the newest extent list, or 0. */
+/* Return the epoch of the newest extent list among the parts, or 0. */
 static uint64_t
 list_epoch(const struct vos_part *parts, uint32_t nr)
 {
@@ -50,7 +50,9 @@ list_epoch(const struct vos_part *parts, uint32_t nr)
 	return epoch;
 }
 
-/* The update that has stored the list also has the parity, and a hole over the whole stripe. */
+/* Add the data members that store one part of the array to *members. `listed` is the epoch of the
+ * extent list. The update that stored that list also wrote the parity and a hole over the whole
+ * stripe, and those two add no member. */
 static int
 part_members(const struct ec_layout *ec, struct vos_part part, uint64_t listed, uint32_t *members)
 {
@@ -72,7 +74,8 @@ part_members(const struct ec_layout *ec, struct vos_part part, uint64_t listed, 
 	return 0;
 }
 
-/* Adds the data members. -DER_OVERFLOW: the object is more than a part of one stripe. */
+/* Add the data members that store the object to *members. -DER_OVERFLOW: the object is more than a
+ * part of one stripe. */
 static int co_fn
 storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_list list,
 		uint32_t *members)
@@ -99,7 +102,8 @@ storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_lis
 	return rc;
 }
 
-/* A member that resyncs may still store records of which the others have no trace. */
+/* Return the mask of the resyncing members. They may still store records of which the others have
+ * no trace. */
 static uint32_t
 resyncing_members(const struct cont_shard *cont, const struct obj_head *head)
 {
@@ -128,7 +132,7 @@ obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_s
 	    obj_ec_layout(cont, m->head.oid, &ec) != 0 || obj_joint_needed(cont, &m->head) ||
 	    cont_vos(cont, true, &vos) != 0)
 		return 0;
-	/* The parity of a group that has lost too much does not know who has the remains. */
+	/* If the group has lost too much, a parity member does not know who has the remains. */
 	if (loss_check_access(cont, m->head.oid, m->head.shard) != 0)
 		return 0;
 	/* With the first data member, a participant survives any failure that the class tolerates.

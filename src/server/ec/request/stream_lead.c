@@ -1,6 +1,8 @@
 /*
- * The leader's side of an update with deltas: choosing those that it uses, closing their stripes to
- * older writes, and handing each parity member its parts. obj_ec.c leads the update itself.
+ * The leader's side of an erasure-coded update with deltas. A delta is the parity of only the new
+ * records of a partial stripe, which the client has computed (README.md). This file chooses the
+ * deltas that the leader uses, makes the members refuse older writes to their stripes, and hands
+ * each parity member its part of them. obj_ec.c leads the update itself.
  */
 #define LOG_FACILITY "object"
 #include "server/ec/request/stream_internal.h"
@@ -21,7 +23,8 @@
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 
-enum { PIN_MS = 1000 }; /* a silent member delays a write so long before it gets replicas */
+/* A silent member delays a write for at most this long. Then the write stores replicas instead. */
+enum { PIN_MS = 1000 };
 
 _Static_assert((int)EC_DELTA_MAX == OBJ_DELTA_MAX && (int)EC_PARITY_MAX == OBJ_DELTA_PARTS,
 	       "the message has room for all deltas");
@@ -101,8 +104,9 @@ group_allows(const struct obj_stream *s, const struct stream_plan *p)
 			     pool->stream_ver == pool->map_ver && base > pool->stream_from);
 }
 
-/* Replicas are cheaper for a short update, and for a stripe whose parity would be as long as its
- * data. The next delta encodes them too, unless the stripe is complete or a member is absent. */
+/* Return whether to use the delta instead of storing replicas. Replicas are cheaper for a short
+ * update, and for a stripe whose parity would be as long as its data. The next delta encodes those
+ * replicas too, unless the stripe is complete or a member is absent. */
 static bool
 is_worth_it(const struct obj_stream *s, const struct stream_plan *p)
 {
@@ -183,7 +187,8 @@ own_index(const struct obj_stream *s)
 	return s->m->head.shard % (s->ec->k + s->ec->p) - s->ec->k;
 }
 
-/* Once the update has an epoch, the pull has the same time limit as those of the members. */
+/* Pull the leader's own part of the deltas from the client. Once the update has an epoch, the pull
+ * has the same time limit as those of the members. */
 static int co_fn
 own_pull(struct obj_stream *s, bool has_epoch)
 {

@@ -1,7 +1,8 @@
 /*
- * A member's side of an update with deltas. Every participant puts up a fence. A parity member then
- * adds its old parity, the parity of its replicas and the delta, and prepares the sum in the form
- * that EC aggregation writes: parity, an extent list, and a hole over the replicas.
+ * A member's side of an erasure-coded update with deltas (stream_lead.c has the leader's). Every
+ * participant puts up a fence, which makes it refuse older writes to the array. A parity member
+ * then adds its old parity, the parity of its replicas and the delta, and prepares the sum in the
+ * form that EC aggregation writes: parity, an extent list, and a hole over the replicas.
  */
 #define LOG_FACILITY "object"
 #include "server/ec/request/stream_internal.h"
@@ -20,8 +21,8 @@
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
 
-/* Add stored parity to `sum`, or with a code the share of a replica in the parity cell i. VOS
- * verifies their checksums, so corruption does not spread. */
+/* Add stored parity to `sum`. If `code` is given, recx is a replica instead, and its contribution
+ * to parity cell i is added. VOS verifies the checksums of both, so corruption does not spread. */
 static int co_fn
 stored_add(const struct stream_array *a, daos_recx_t recx, const struct ec_code *code, uint32_t i,
 	   uint8_t *sum)
@@ -187,7 +188,8 @@ stream_parity_keep(const struct stream_keep *k, uint64_t *ret_clock)
 	}
 	if (k->op != NULL)
 		ops[0] = *k->op;
-	/* Replicas need neither the old parity nor room for a whole cell. */
+	/* If the delta cannot be used, the leader falls back to replicas. Those need neither the
+	 * old parity nor room for a whole cell. */
 	rc = rc != 0 ? STREAM_DECLINED
 		     : dtx_keep(k->svc->dtx, k->cont, k->head, k->map_ver, k->parts, ops,
 				(uint32_t)(first - ops) + k->deltas->nr, ret_clock);

@@ -1,6 +1,7 @@
 /*
- * Decides from a stripe's plan whether a write only fills a hole of its stripe. The leader
- * and every other parity member run this for themselves, and must come to the same result.
+ * Decides whether a partial write can be added to its stripe's parity as a delta (stream.h). That
+ * needs the write to fill only a hole of the stripe. The leader and every other parity member
+ * decide this for themselves, and must come to the same result.
  */
 #include "server/ec/request/stream_internal.h"
 
@@ -24,7 +25,8 @@ stream_array_init(struct stream_array *a, struct cont_shard *cont, const struct 
 	return cont_vos(cont, true, &a->g.vos);
 }
 
-/* Get the epoch of the newest punch of the keys, or 0. It shows at a record that nobody writes. */
+/* Get the epoch of the newest punch of the array's keys, or 0. Such a punch shows as a hole at a
+ * record that nobody writes. */
 static int co_fn
 key_punch_find(const struct stream_array *a, uint64_t *ret_epoch)
 {
@@ -109,7 +111,7 @@ stream_plan_fini(struct stream_plan *p)
 	ec_extents_fini(&p->after);
 }
 
-/* The epochs of replicas do not count, because each member merges them at its own pace. */
+/* The hash leaves out the epochs of replicas, because each member merges them at its own pace. */
 uint64_t
 stream_plan_hash(const struct stream_plan *p)
 {

@@ -1,4 +1,8 @@
-/* The requests of a measurement, and its phases. All of this runs on the system xstream. */
+/*
+ * The engine's handlers for `dmg system bench` (README.md). One request starts a step, and another
+ * waits for its result. A step consists of phases, such as writing and reading, each of which runs
+ * on all targets at once. This file runs on the system xstream.
+ */
 #include "server/engine/bench/bench.h"
 
 #include <stdlib.h>
@@ -149,7 +153,7 @@ step_start(struct engine_bench *b, const struct rpc_in *in)
 		return 0;
 	if (b->running)
 		return -DER_ALREADY;
-	/* Until then its storage may be another system's. */
+	/* Before the engine has joined, its storage may belong to another system. */
 	if (!atomic_load(&b->engine->has_joined))
 		return -DER_UNINIT;
 	step_forget(b);

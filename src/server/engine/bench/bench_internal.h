@@ -1,4 +1,7 @@
-/* What the files of the engine's benchmark share. */
+/*
+ * The state of the engine's benchmark (README.md). bench.c runs the phases of a step, scratch.c
+ * creates its files, and load.c does the I/O on each target.
+ */
 #ifndef SERVER_ENGINE_BENCH_INTERNAL_H
 #define SERVER_ENGINE_BENCH_INTERNAL_H
 
@@ -8,10 +11,11 @@
 #include "store/dev/roles.h"
 
 enum {
-	/* Of a large transfer. The kernel splits a larger request on most drives; io_uring then
-	 * submits it again, and the limit of a control group counts it twice. */
+	/* The size of each request of a large transfer. The kernel splits a larger request on most
+	 * drives; io_uring then submits it again, and the limit of a control group counts it
+	 * twice. */
 	BENCH_PIECE_BYTES = 512 << 10,
-	BENCH_FILE_MAX = 3, /* of a target: one for each role */
+	BENCH_FILE_MAX = 3, /* the files of a target: one for each device role */
 };
 
 enum bench_phase {
@@ -22,7 +26,7 @@ enum bench_phase {
 	BENCH_SEND,
 };
 
-/* What was moved in the last phase. */
+/* The bytes that were transferred in the last phase, and the time that it took. */
 struct bench_amount {
 	uint64_t bytes, ns;
 };
@@ -36,11 +40,11 @@ struct bench_drive {
 
 struct bench_file {
 	struct bench_drive *drive;
-	bool is_first; /* on its drive; its target measures the latencies */
+	bool is_first; /* the first file on its drive, whose target measures the latencies */
 	char name[64];
 	struct dev *dev;
 	int rc;
-	uint64_t written_bytes; /* from its start; nothing else is read */
+	uint64_t written_bytes; /* how much has been written; only that part is read */
 	struct bench_amount moved;
 };
 
@@ -60,7 +64,7 @@ struct engine_bench {
 	int rc;
 	struct co_waitq ended;
 	Bench__Result result;
-	/* The devices, and then the engine's directory. */
+	/* One for each device, and then one for the engine's directory. */
 	struct bench_drive *drives;
 	uint32_t drive_nr;
 	/* Only while a step runs: */

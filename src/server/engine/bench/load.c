@@ -1,9 +1,11 @@
 /*
- * The transfers of one target in one phase.
+ * Makes the transfers of one target in one phase of the engine's benchmark, and measures their
+ * rates and latencies.
  *
- * A stream moves pieces to or from a file, the peers, or both, until the time is over. It begins
- * with two pieces in flight, and allows more while they complete quickly. A slow drive or link thus
- * never gets a long queue, behind which logs and heartbeats would wait.
+ * A stream moves pieces to or from a file, the peers, or both, until the time is over. Each piece
+ * in flight has a coroutine, called a lane. The stream begins with two pieces in flight, and allows
+ * more while they complete quickly. A slow drive or link thus never gets a long queue, behind which
+ * logs and heartbeats would wait.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -23,10 +25,12 @@
 #include "server/engine/bench/bench_internal.h"
 
 enum {
-	WINDOW_MIN = 2, /* the drive has work while the thread wakes up */
+	WINDOW_MIN = 2, /* so that the drive has work while the thread wakes up */
 	WINDOW_MAX = 16,
 	BUFFERS_BYTES = WINDOW_MAX * BENCH_PIECE_BYTES,
-	QUICK_MS = 250, /* a piece that takes less widens the window, and any other narrows it */
+	/* A piece that takes less than this raises the number of pieces in flight, and any other
+	 * lowers it. */
+	QUICK_MS = 250,
 	PEER_MS = 8000,
 	SAMPLE_MAX = 255,
 	LATENCY_TIME_DIVISOR = 4,
@@ -228,7 +232,8 @@ latency_measure(void *arg)
 	} while (nr < SAMPLE_MAX && goes_on(s));
 	free(buf);
 	qsort(samples, nr, sizeof(*samples), compare_u64);
-	/* On a busy machine the median would show the scheduler. */
+	/* Take the lower quartile, because on a busy machine the median would measure the
+	 * scheduler. */
 	*(write ? &f->drive->msg.write_ns : &f->drive->msg.read_ns) = samples[nr / 4];
 	return 0;
 }

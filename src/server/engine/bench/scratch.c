@@ -1,4 +1,7 @@
-/* The scratch files of a measurement. Their names route them to the drives, like those of pools. */
+/*
+ * Creates and removes the scratch files of a benchmark. They are named like the files of a pool, so
+ * they end up on the same drives.
+ */
 #define LOG_FACILITY "engine"
 
 #include <stdio.h>
@@ -18,9 +21,9 @@
 
 enum {
 	DRIVE_BYTES_MAX = 1 << 30,
-	DIRECTORY_BYTES_MAX = 128 << 20, /* the engine's directory may be memory */
-	BYTES_PER_MS = 384 << 10,        /* a short measurement takes less */
-	UNIT_BYTES = 1 << 20,            /* in which a block device allocates */
+	DIRECTORY_BYTES_MAX = 128 << 20, /* for the engine's directory, which may be in memory */
+	BYTES_PER_MS = 384 << 10,        /* a short measurement gets smaller files */
+	UNIT_BYTES = 1 << 20,            /* the unit in which a block device allocates */
 	FREE_DIVISOR = 4,
 };
 
@@ -41,7 +44,8 @@ files_plan(struct engine_bench *b, uint32_t target)
 		struct bench_file *f = &bt->files[bt->file_nr];
 
 		d->msg.roles |= kinds[k].role;
-		/* The directory may lie on a device, whose rate it would then halve. */
+		/* The engine's directory may lie on one of the devices. Measuring both at once
+		 * would halve that device's rate. */
 		d->has_rates |= is_device || kinds[k].role == DEV_ROLE_DATA;
 		for (uint32_t i = 0; i < bt->file_nr; i++)
 			has_file |= bt->files[i].drive == d;
@@ -53,7 +57,8 @@ files_plan(struct engine_bench *b, uint32_t target)
 	}
 }
 
-/* All drives of the server may be directories of one file system. */
+/* Choose the size of a drive's files. The free space is divided among all drives and engines,
+ * because they may be directories of one file system. */
 static int co_fn
 files_size(struct engine_bench *b, uint32_t idx)
 {
@@ -89,7 +94,9 @@ create_there(struct target *t, void *arg)
 		if (f->rc != 0)
 			continue;
 		(void)dir->ops->unlink(dir,
-				       f->name); /* stays if a drive is detached during a step */
+				       /* One is left over if its drive was detached during a
+					* step. */
+				       f->name);
 		f->rc = dir->ops->create(dir, t->xs, f->name, f->drive->file_bytes, false, &f->dev);
 		if (f->rc == 0)
 			f->rc = dev_write(f->dev, 0, b->pattern, BENCH_PIECE_BYTES, DEV_WRITE_SYNC);

@@ -1,7 +1,8 @@
 /*
- * The engine's copy of the management service's state, from which the service can be recovered
- * (server/mgmt/recovery/README.md). The leader says when a newer one is due. Pool maps and lists of
- * snapshots take effect before a copy has them, so they are stored at once, as news.
+ * Keeps the engine's copy of the management service's state, from which the service can be
+ * recovered (server/mgmt/recovery/README.md). The leader says when a newer one is due. Pool maps
+ * and lists of snapshots take effect before a copy has them, so they are stored at once in a second
+ * file, and are called news.
  *
  * Each of the two files has a coroutine, so news never waits for a service that does not hand out
  * its copy. A failure holds up nothing, because the mirrors and the other engines have copies too.
@@ -32,7 +33,7 @@ struct news_item {
 	struct list link;
 	struct hnode node;
 	uuid_t pool;
-	uuid_t cont; /* null: a pool map */
+	uuid_t cont; /* null: the item is a pool map */
 	uint64_t version;
 	struct blob packed;
 };
@@ -164,7 +165,8 @@ copy_renew(struct engine *e)
 	return rc;
 }
 
-/* The file holds all news, so changes of snapshots wait in proportion to its size. Maps do not. */
+/* Wait before the news are written again. The file holds all news, so changes of snapshots wait in
+ * proportion to its size. Pool maps do not wait. */
 static void co_fn
 news_pause(struct engine *e)
 {
@@ -203,7 +205,8 @@ news_work(void *arg)
 	engine_helper_end(e);
 }
 
-/* Without a lease the copy waits for the next heartbeat that is answered. */
+/* Fetch and store the copy while one is due. Without a lease, that waits for the next heartbeat
+ * that is answered. */
 static void co_fn
 copy_work(void *arg)
 {
@@ -234,7 +237,8 @@ engine_copy_poll(struct engine *e)
 
 /* --- news --- */
 
-/* Takes over packed. Without memory the item is left to the next copy. */
+/* Add a map or a list of snapshots to the news, in place of an older one. This takes over `packed`.
+ * Without memory the item is left to the next copy. */
 static void
 news_add(struct engine *e, const uuid_t pool, const uuid_t cont, uint64_t version,
 	 struct blob packed)
@@ -363,7 +367,8 @@ due_take(struct engine *e, const Rec__CopyDueReq *req)
 	rc = engine_helper_begin(e);
 	if (rc != 0)
 		return rc;
-	/* It stays on the disk until the rank has joined: another recovery may need it. */
+	/* Stop the old replica. Its files stay on the disk until the rank has joined, because
+	 * another recovery may need them. */
 	if (e->mgmt != NULL)
 		engine_retire_replica(e, req->generation, false);
 	ms_conn_prefer(e->ms, req->leader_uri);

@@ -1,7 +1,8 @@
 /*
- * The engine's part in detecting storage from the past (server/mgmt/leader/marks.c): it makes and
- * reports its marks.
- * It also stores the marks of the ranks that have a replica of the service, for vetting.c.
+ * The engine's part in detecting reverted storage (server/mgmt/leader/marks.c). A mark is an epoch
+ * that the engine's storage has reached. This file makes new marks after writes, and reports them
+ * to the service. It also stores the marks of the ranks that have a replica of the service, for
+ * vetting.c.
  */
 #define LOG_FACILITY "engine"
 
@@ -19,7 +20,8 @@
 
 enum { PAUSE_MS = 750, COARSE_MS = 50 };
 
-/* After a failure the next heartbeat tries again. */
+/* Move the shards' stamps from the superblock to their file. After a failure the next heartbeat
+ * tries again. */
 static void co_fn
 filing_run(void *arg)
 {
@@ -50,7 +52,8 @@ life_mark(struct engine *e)
 		e->first_mark = e->mark;
 }
 
-/* After a failure the heartbeats bring the mark. */
+/* Store a new mark and send it to the service at once. After a failure the next heartbeat brings
+ * it. */
 static void co_fn
 telling_run(void *arg)
 {
@@ -80,7 +83,8 @@ telling_arrived(struct xs_msg *msg)
 		atomic_store(&e->telling_mark, false);
 }
 
-/* A copy from any time in a pause lacks the first write after it, so that mark is sent at once. */
+/* Note a write. The first one after a pause has its mark sent at once, because a copy of the
+ * storage from any time in that pause lacks the write. */
 void
 target_mark_soon(struct target *t)
 {
@@ -112,7 +116,8 @@ life_storage_report(struct engine *e, Mgmt__StorageReport *ret_report)
 	ret_report->outdated = e->outdated_mark;
 }
 
-/* They are stored with the next ceiling. */
+/* Take the marks from the answer to a heartbeat. They become durable with the next write of the
+ * superblock's ceiling. */
 void
 life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks)
 {
@@ -148,7 +153,7 @@ struct stamp_msg {
 	struct sb_stamp stamp;
 };
 
-/* The superblock stores it with the next mark. */
+/* Put a shard's new stamp into the superblock, which is written with the next mark. */
 static void
 stamp_arrived(struct xs_msg *msg)
 {

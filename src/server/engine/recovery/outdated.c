@@ -1,15 +1,17 @@
 /*
- * What an engine does with storage from the past, before it joins.
+ * Cleans up outdated storage before the engine joins. Storage is outdated if it is from the past,
+ * such as a restored backup (server/mgmt/leader/marks.c).
  *
- * A resync of what it has missed would not do: the other ranks have long dropped the record of what
- * they deleted. So the engine discards every shard that has redundancy, and the pools and
+ * A resync of what it has missed would not do, because the other ranks have long dropped the record
+ * of what they deleted. So the engine discards every shard that has redundancy, and the pools and
  * containers that no longer exist. The resync then copies everything. Data without redundancy
  * stays, and so do the last copies that an administrator has accepted.
  *
- * Coded shards that another history has changed are no such copies. The service records their
- * groups as lost, and only then does the engine delete them.
+ * Erasure-coded shards that a forked history has changed do not count as such copies. The service
+ * records their groups as lost, and only then does the engine delete them.
  *
- * The ceiling is raised last. Until then the service recognizes the storage again after a crash.
+ * The engine's epoch ceiling is raised last. Until then the service recognizes the storage as
+ * outdated again after a crash.
  */
 #define LOG_FACILITY "engine"
 
@@ -36,7 +38,8 @@ enum { BATCH_NR = 256 }; /* intents or objects between two yields */
 struct batch {
 	const struct target *t;
 	const struct cont_shard *spared; /* NULL, or the container whose last copies stay */
-	uint64_t parted_at;              /* as in the loss with this index, or 0 */
+	/* The epoch at which the history has forked, as the loss loss_idx records it, or 0. */
+	uint64_t parted_at;
 	uint32_t loss_idx;
 	uint32_t parted_nr; /* shards that the service has yet to hear of */
 	struct vos_oid parted[LOSS_HASHES_PAGE];
@@ -72,7 +75,8 @@ intent_add(const struct vos_dtx_info *info, void *arg)
 	return 0;
 }
 
-/* One that is committed later would bring old data back. The resync has those that count. */
+/* Abort the prepared transactions on data that is discarded. One that is committed later would
+ * bring old data back. The resync brings those that count. */
 static int co_fn
 intents_abort(struct vos_cont *vos, struct batch *b)
 {
@@ -130,7 +134,7 @@ shard_judge(struct vos_cont *vos, struct batch *b, const struct vos_oid *oid)
 {
 	const daos_oclass_id_t class = daos_obj_id2class(oid->id);
 	struct oclass_shape shape;
-	uint64_t modified = UINT64_MAX; /* if its index is corrupt */
+	uint64_t modified = UINT64_MAX; /* it stays so if the shard's index is corrupt */
 	int rc;
 
 	if (is_discarded(b, oid))
@@ -168,7 +172,8 @@ objects_drop(struct target *t, struct vos_cont *vos, struct batch *b)
 	return rc == 0 ? parted_drop(vos, b) : rc;
 }
 
-/* The container's mutex keeps aggregation out. */
+/* Discard a container's redundant shards. With `spare`, accepted last copies stay. The container's
+ * mutex keeps aggregation out meanwhile. */
 static int co_fn
 cont_discard(struct target *t, struct cont_shard *cont, bool spare)
 {
@@ -230,7 +235,7 @@ discard_there(struct target *t, void *arg)
 	int rc;
 
 	pool_shard_await(&t->pools, d->pool);
-	/* The map lets a shard that cannot be opened start empty. */
+	/* A shard that cannot be opened needs nothing, because the map lets it start empty. */
 	if (shard == NULL || shard->state == POOL_SHARD_FAILED)
 		return 0;
 	rc = pool_shard_reenter(shard);

@@ -1,11 +1,11 @@
 /*
- * Keeping an outdated replica of the management service from voting.
+ * Keeps a replica of the management service from voting if its storage has been reverted.
  *
- * The replica would vote before any leader can judge its storage. So its engine asks all other
- * engines for the marks that they know (marks.c), and stops the replica if one is above its
- * ceiling. Until the rank has joined, the replica ignores every peer whose engine has not answered.
- * A majority that includes it has therefore vetted it, however late its members start. Servers that
- * stay off after a power cut are not needed.
+ * The replica would vote before any leader can judge its storage. So its engine first "vets" it: it
+ * asks all other engines for the marks that they know (marks.c), and stops the replica if one shows
+ * that this storage was once newer. Until the rank has joined, the replica ignores every peer whose
+ * engine has not answered. A majority that includes the replica has therefore vetted it, however
+ * late its members start. Servers that stay off after a power cut are not needed.
  */
 #define LOG_FACILITY "engine"
 
@@ -35,13 +35,14 @@ struct vetting {
 	uint32_t asking_nr;
 	struct co_waitq idle;
 	uint64_t missed;  /* the highest mark above the ceiling that a peer knows, or 0 */
-	uint64_t raft_id; /* of the replica once it runs, unless it is the only one */
+	uint64_t raft_id; /* the replica's, once it runs, unless it is the only one */
 	bool started;
 };
 
 /* --- asking --- */
 
-/* This rank's mark as the other engine knows it, if the storage is older. Otherwise 0. */
+/* Return this rank's mark as the other engine knows it, if that is beyond this storage. Otherwise
+ * return 0. */
 static uint64_t
 mark_missed(const struct superblock *sb, const Eng__PingRep *rep)
 {
@@ -54,7 +55,8 @@ mark_missed(const struct superblock *sb, const Eng__PingRep *rep)
 	return 0;
 }
 
-/* An engine without a rank has not read its storage yet, or has none. */
+/* Ask a peer for its marks. The answer of an engine without a rank does not count, because that has
+ * not read its storage yet, or has none. */
 static void co_fn
 peer_ask_once(struct peer *p, struct rpc_peer *to, uint64_t deadline_ns)
 {
@@ -72,7 +74,8 @@ peer_ask_once(struct peer *p, struct rpc_peer *to, uint64_t deadline_ns)
 	rpc_call_fini(&call);
 }
 
-/* A peer that has not seen this machine go sends its first answer over the old connection. */
+/* Ask a peer, twice if necessary. One that has not noticed this machine's restart sends its first
+ * answer over the old connection. */
 static void co_fn
 peer_ask_run(void *arg)
 {
@@ -128,7 +131,8 @@ peer_get(struct engine *e, const char *uri)
 	return p;
 }
 
-/* An old replica may not know all others, so the configured addresses count too. */
+/* List the engines to ask. An old replica may not know all of them, so the configured addresses
+ * count too. */
 static void co_fn
 peers_find(struct engine *e)
 {
@@ -170,7 +174,8 @@ life_vetting_begin(struct engine *e)
 	return 0;
 }
 
-/* A replica that an administrator has made the only one is right by that decision. */
+/* A replica that an administrator has made the only one is not vetted, because that decision makes
+ * it the valid one. */
 void co_fn
 life_vetting_started(struct engine *e)
 {

@@ -1,7 +1,8 @@
 /*
- * The devices of the bulk tier, which daos_server detaches and attaches while the engine runs.
- * Their roles say which ones a target uses. The targets of a device that is not attached are
- * out of service like those of one that fails (server/pool).
+ * Manages the devices of an engine's bulk tier. daos_server detaches and attaches them while the
+ * engine runs. This file also reports their state, and tells the management service when a target's
+ * device has failed. The devices' roles say which ones a target uses. The targets of a device that
+ * is not attached are out of service like those of one that fails (server/pool).
  */
 #define LOG_FACILITY "engine"
 
@@ -24,7 +25,9 @@
 enum {
 	CLOSE_MS = 10000, /* for the targets to close their files */
 	CLOSE_POLL_MS = 20,
-	ASK_SLOW_MS = 500, /* the search for devices that hang waits meanwhile */
+	/* The time for asking whether a slow device may go. It is short, because the search for
+	 * devices that hang waits meanwhile. */
+	ASK_SLOW_MS = 500,
 };
 
 int
@@ -49,7 +52,7 @@ engine_devices_fini(struct engine *e)
 	free(e->device_paths);
 }
 
-/* The first target with data on a device keeps the record of it. */
+/* The targets with data on one device share the struct dev_drive of the first of them. */
 struct dev_drive *
 target_drive(const struct target *t)
 {
@@ -145,7 +148,7 @@ target_devices_describe(struct target *t, Met__Target *msg)
 
 /* --- detaching --- */
 
-/* What the device holds for the target; 0: nothing. */
+/* Return the roles in which the target uses the request's device, or 0. */
 static uint32_t
 roles_on(const struct target *t, const Eng__DeviceReq *req)
 {
@@ -166,7 +169,8 @@ note_open(struct pool_shard *shard, void *arg)
 		   (shard->vos != NULL || shard->state == POOL_SHARD_OPENING);
 }
 
-/* A shard that was just being opened is taken out at a later look. */
+/* Close the target's shards that use the device, and wait until they are closed. A shard that was
+ * just being opened is taken out at a later look. */
 static int co_fn
 let_go_there(struct target *t, void *arg)
 {

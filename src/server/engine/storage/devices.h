@@ -1,4 +1,7 @@
-/* The engine's devices: devices.c. */
+/*
+ * Manages the engine's devices: which target uses which, what happens when one fails, and how much
+ * space they have for logs (devices.c).
+ */
 #ifndef SERVER_ENGINE_DEVICES_H
 #define SERVER_ENGINE_DEVICES_H
 
@@ -10,9 +13,9 @@ int engine_devices_init(struct engine *e);
 void engine_devices_fini(struct engine *e);
 const struct dev_roles *engine_roles(const struct engine *e);
 int engine_devices_register(struct engine *e);
-/* Is a device detached, or a shard out of service for one? */
+/* Tell whether a device is detached, or has put a pool's shard out of service. */
 bool engine_device_failed(const struct engine *e);
-/* Return the drive of its bulk tier. */
+/* Return the drive of the target's bulk tier. */
 struct dev_drive *target_drive(const struct target *t);
 /* May this rank take targets out of service because their device is slow? */
 bool co_fn engine_may_drop_slow(struct engine *e);
@@ -20,17 +23,18 @@ bool co_fn engine_may_drop_slow(struct engine *e);
 /* Describe the target's devices in msg. This and the following functions run on the target's
  * xstream. */
 void target_devices_describe(struct target *t, Met__Target *msg);
-/* Tell the management service that the shard's device has failed, or that it works again. 0: the
- * shard has the resulting map. */
+/* Tell the management service that the shard's device has failed, or with `back` that it works
+ * again. After a success, the shard has the resulting pool map. */
 int co_fn target_tell_out(struct target *t, struct pool_shard *shard, bool back);
 /* Forget the faults of a bulk device that was replaced. It runs on the system xstream
  * (health.c). */
 void target_device_changed(struct target *t);
 
-/* Tells whether logs can take their extensions from the metadata tier. */
+/* Tell whether a pool's log can take its extension (store/vos/vos_log_size.h) from the metadata
+ * tier. */
 enum vos_log_room engine_log_room(const struct engine *e);
-/* Tells whether drives that hold only logs can extend those of a new pool, and still have room for
- * the base logs of as many pools as an engine can have. */
+/* Tell whether the drives that hold only logs have space for the extension of a new pool's log.
+ * They must still have space for the base logs of as many pools as an engine can have. */
 bool co_fn engine_has_spare_log_room(const struct engine *e, uint64_t scm_bytes);
 /* Return about how many bytes the pools need on a device. */
 uint64_t engine_pool_bytes_on(const struct engine *e, uint32_t index);

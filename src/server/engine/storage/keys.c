@@ -13,7 +13,7 @@
 struct engine_keys {
 	struct keyring *ring;
 	struct dev_dir *plain;       /* the metadata tier as it is stored */
-	struct dev_dir *meta, *both; /* encrypted: that tier, and both tiers */
+	struct dev_dir *meta, *both; /* encrypting views of that tier, and of both tiers */
 };
 
 int

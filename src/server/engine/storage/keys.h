@@ -1,4 +1,7 @@
-/* Encryption of the engine's storage: keys.c. Without master keys, all of this does nothing. */
+/*
+ * Manages the keys that encrypt the engine's storage (keys.c, store/crypt). Without master keys,
+ * these functions do nothing.
+ */
 #ifndef SERVER_ENGINE_KEYS_H
 #define SERVER_ENGINE_KEYS_H
 
@@ -7,11 +10,11 @@
 /* Set up the key ring, if there are master keys. Afterwards e->conf.dir and e->dir encrypt. */
 int engine_keys_init(struct engine *e);
 void engine_keys_fini(struct engine *e);
-/* Returns both tiers without encryption, for files that hold nothing of users. */
+/* Return a directory of both tiers that does not encrypt, for files that hold no user data. */
 struct dev_dir *engine_plain_dir(const struct engine *e);
 
-/* Run the steps of the start, before and after the superblock is opened. A failure has been
- * told. */
+/* When the engine starts, engine_keys_open() loads the key ring before the superblock is opened.
+ * engine_keys_check() then verifies that each pool has its key. Both report their own failures. */
 int co_fn engine_keys_open(struct engine *e);
 int co_fn engine_keys_check(struct engine *e);
 /* Remove the keys of pools that the superblock does not name. Call it after their files are

@@ -1,8 +1,10 @@
 /*
- * Keeping the mirrors current: see mirror.h.
+ * Keeps the mirrors on the engine's drives current (mirror.h). A mirror is a copy of the small
+ * files in the engine's directory, from which that directory can be restored.
  *
- * For each kind, one coroutine reads the directory into an image, and one for each drive writes
- * that image. A drive that hangs thus holds up no other. Changes that come meanwhile are combined.
+ * For each kind of mirror, one coroutine reads the directory into an image, and one for each drive
+ * writes that image. A drive that hangs thus holds up no other. Changes that come meanwhile are
+ * combined.
  */
 #define LOG_FACILITY "engine"
 
@@ -26,10 +28,15 @@
 #include "store/dev/spread.h"
 
 enum {
-	CURRENT_NR = 2,                  /* drives that get every change; one of them may die */
-	MARK_WAIT_MS = HEARTBEAT_MS / 2, /* the lease must not depend on a drive */
+	/* So many drives get every change, so that one of them may die. */
+	CURRENT_NR = 2,
+	/* The longest wait for the mirrors before a mark is reported. The lease must not depend on
+	 * a drive. */
+	MARK_WAIT_MS = HEARTBEAT_MS / 2,
 	HANGS_MS = LEASE_MS / 2,
-	PAUSE_NS_PER_BYTE = 60, /* a large state that keeps changing must not wear the drives */
+	/* The pause between two images of the service's state, so that a large state that keeps
+	 * changing does not wear the drives. */
+	PAUSE_NS_PER_BYTE = 60,
 };
 
 struct image {
@@ -43,12 +50,12 @@ struct image {
 struct writer {
 	struct series *series;
 	uint32_t idx;
-	uint64_t since_ns; /* of the write that runs; 0: none */
-	uint64_t seq;      /* of the image that it has; 0: not known */
+	uint64_t since_ns; /* when the running write began; 0: none runs */
+	uint64_t seq;      /* of the image that the drive has; 0: not known */
 	uint32_t slot;
 	bool has_read, replaced;
-	bool retry; /* although the last write has failed */
-	int rc;     /* of the last write */
+	bool retry; /* write again, although the last write has failed */
+	int rc;     /* the result of the last write */
 };
 
 /* The images of one kind. */
@@ -56,17 +63,18 @@ struct series {
 	struct engine *e;
 	enum mirror_kind kind;
 	struct image *image; /* the newest, or NULL */
-	uint64_t seq;        /* the highest that was seen */
+	uint64_t seq;        /* the highest sequence number that was seen */
 	uint64_t full_seq;   /* every drive should have this image or a later one */
-	uint32_t rest_crc;   /* of its files other than the superblock */
+	uint32_t rest_crc;   /* of the newest image's files other than the superblock */
 	bool due, full_due;
 	uint64_t since_ns; /* when the reading of the directory began; 0: none runs */
-	uint64_t after_ns; /* the next one waits until then */
-	int rc;            /* of the last reading */
+	uint64_t after_ns; /* the next reading waits until then */
+	int rc;            /* the result of the last reading */
 	struct writer writers[DEV_ROLES_DEVICE_MAX];
 };
 
-/* A file that the directory has not taken, as it would be stored there. */
+/* A file that could not be written to the directory, with the bytes that it would have there. The
+ * mirrors get it all the same. */
 struct unstored {
 	const char *name;
 	struct blob bytes; /* empty: the directory's file is current, or rc is set */
@@ -79,8 +87,8 @@ struct engine_mirror {
 	struct series series[MIRROR_KIND_NR];
 	struct co_group work;
 	struct co_waitq progress;
-	uint32_t keys_crcs[DEV_ROLES_DEVICE_MAX]; /* of the ring that each drive has */
-	uint64_t keys_seq;                        /* of the stored mirror that has told them */
+	uint32_t keys_crcs[DEV_ROLES_DEVICE_MAX]; /* for each drive, the checksum of its key ring */
+	uint64_t keys_seq; /* of the stored mirror from which keys_crcs were read */
 	char host[HOST_NAME_MAX + 1];
 	uint32_t old_keys[DEV_ROLES_DEVICE_MAX];
 	char why[PATH_MAX];
@@ -105,7 +113,8 @@ has_lasted(const struct engine *e, uint64_t since_ns, uint32_t ms)
 
 /* --- writing --- */
 
-/* The mirrors of the last run know which ring an absent drive has. */
+/* Learn from a mirror that a drive has from the last run. It knows which key ring each drive has,
+ * even one that is absent now. */
 static void
 stored_take(struct writer *w, const Rec__Mirror *stored)
 {
@@ -118,7 +127,7 @@ stored_take(struct writer *w, const Rec__Mirror *stored)
 	s->seq = MAX(s->seq, stored->seq);
 	if (s->kind != MIRROR_ENGINE || stored->seq <= m->keys_seq)
 		return;
-	s->due = true; /* the first image has only guessed them */
+	s->due = true; /* the first image has only guessed keys_crcs */
 	m->keys_seq = stored->seq;
 	for (uint32_t i = 0; i < stored->n_keys_crcs && i < s->e->conf.device_nr; i++)
 		if (s->writers[i].seq == 0)
@@ -259,8 +268,9 @@ unstored_gather(struct reading *r)
 }
 
 /*
- * A pool's key exists for longer than the superblock names the pool. So the ring fits a superblock
- * that has not changed meanwhile. Holding its lock instead would make updates wait.
+ * Read the directory's files, again until the superblock has not changed meanwhile. A pool's key
+ * exists for longer than the superblock names the pool, so the key ring then fits the superblock.
+ * Holding the superblock's lock instead would make updates wait.
  */
 static int co_fn
 gather(struct reading *r)
@@ -364,7 +374,7 @@ reader_run(void *arg)
 
 /* --- the start --- */
 
-/* Of the engine's mirrors on the drives that were read so far. */
+/* The sequence numbers of the newest engine mirror on the drives that were read so far. */
 struct newest {
 	const struct engine *e;
 	uint64_t seq, sb_seq;
@@ -410,7 +420,8 @@ engine_mirror_check(struct engine *e)
 
 /* --- the calls --- */
 
-/* Until the engine has joined, its directory may be outdated or another system's. */
+/* Return whether the mirrors are written. They are not until the engine has joined, because its
+ * directory may be outdated or another system's. */
 static bool
 is_on(const struct engine *e)
 {
@@ -481,7 +492,8 @@ engine_mirror_store(struct engine *e, const char *name, const struct blob *seale
 	return rc;
 }
 
-/* What has already lasted for that long is not waited for again. */
+/* Return whether a reading or a write is running that began less than `ms` ago. What has already
+ * lasted for that long is not waited for again. */
 static bool
 is_busy(const struct series *s, uint32_t ms)
 {

@@ -1,5 +1,8 @@
-/* Keeping the mirrors on an engine's drives current. All calls but the first two belong to the
- * system xstream, and do nothing if the engine keeps no mirrors. README.md has the design. */
+/*
+ * Keeps the mirrors current. A mirror is a copy of the engine's own files on one of its drives,
+ * from which a lost directory can be restored (README.md). All functions except the first two run
+ * on the system xstream, and do nothing if the engine keeps no mirrors.
+ */
 #ifndef SERVER_ENGINE_MIRROR_H
 #define SERVER_ENGINE_MIRROR_H
 
@@ -10,12 +13,13 @@
 int engine_mirror_init(struct engine *e);
 void engine_mirror_fini(struct engine *e);
 
-/* Fail the engine if its superblock is older than that of the newest mirror. It would delete the
- * pools that it does not name, and their keys. */
+/* Fail the engine if its superblock is older than that of the newest mirror. The engine would
+ * otherwise delete the pools that its superblock does not name, and their keys. */
 int co_fn engine_mirror_check(struct engine *e);
-/* Files of this kind have changed. Two drives get them in the background. */
+/* Note that files of this kind have changed. They are written to two drives in the background. */
 void engine_mirror_changed(struct engine *e, enum mirror_kind kind);
-/* Wait for that before a mark leaves the engine, unless the drives are slow. */
+/* Wait for those writes, unless the drives are slow. Call this before the engine reports a storage
+ * mark (server/mgmt/README.md, "Reverted storage"). */
 void co_fn engine_mirror_await(struct engine *e);
 /* Write COPY_FILE or NEWS_FILE to the directory, and return the result of that. The drives get the
  * file even if the directory does not take it. */
@@ -25,12 +29,12 @@ void co_fn engine_mirror_await(struct engine *e);
 void co_fn engine_mirror_sync(struct engine *e);
 /* Try the drives again that have failed. */
 void engine_mirror_retry(struct engine *e);
-/* Another drive is at this place. */
+/* Note that device idx has been replaced by another drive. */
 void engine_mirror_attached(struct engine *e, uint32_t idx);
 /* Store the last superblock, and wait for all writes. */
 void co_fn engine_mirror_stop(struct engine *e);
 
-/* The texts and lists are valid until the next call. */
+/* Add the state of the mirrors to msg. Its texts and lists are valid until the next call. */
 void engine_mirror_describe(struct engine *e, Met__Checks *msg);
 
 #endif

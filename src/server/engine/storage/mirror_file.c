@@ -1,4 +1,8 @@
-/* The bytes of mirrors, and the files that they hold: see mirror_file.h. */
+/*
+ * Reads and writes the file of a mirror on a drive (mirror_file.h). It also gathers the small files
+ * of an engine's directory into a mirror, and writes them back from one. The mirror's file has two
+ * slots, which are written in turn, so that one is always whole.
+ */
 #include "server/engine/storage/mirror_file.h"
 
 #include <errno.h>
@@ -19,8 +23,9 @@
 #include "store/dev/roles.h"
 
 enum {
-	SLOT_LEAST = 512 << 10, /* the superblock and the ring have 128 KiB each */
-	/* The state of the service grows, also after pools have taken all free space. */
+	SLOT_LEAST = 512 << 10, /* the superblock and the key ring have 128 KiB each */
+	/* A slot for the service's state gets 1/SERVICE_SLOT_PART of the drive, up to
+	 * SERVICE_SLOT_MOST. That state grows, also after pools have taken all free space. */
 	SERVICE_SLOT_MOST = 288 << 20,
 	SERVICE_SLOT_PART = 16384, /* of the drive */
 	IO_BYTES = 1 << 20,
@@ -63,7 +68,8 @@ piece_add(struct arena *a, Rec__Mirror *msg)
 	return piece;
 }
 
-/* Most blocks of the superblock and the ring are zero. Large files are taken whole. */
+/* Blocks of zeros are left out of small files, because most blocks of the superblock and the key
+ * ring are zero. Large files are taken whole. */
 int
 mirror_add(struct arena *a, const char *name, uint8_t *buf, size_t len, Rec__Mirror *msg)
 {
@@ -90,7 +96,8 @@ mirror_add(struct arena *a, const char *name, uint8_t *buf, size_t len, Rec__Mir
 	return 0;
 }
 
-/* The engine writes with direct I/O, so the page cache is kept out of it. */
+/* Add one file of the directory to the mirror. The engine writes with direct I/O, so this avoids
+ * the page cache too. */
 static int
 file_gather(struct arena *a, int dir, const char *name, Rec__Mirror *msg)
 {
@@ -295,7 +302,8 @@ slots_write(struct dev *dev, struct mirror_write *w, bool both)
 	return rc;
 }
 
-/* The pools' files may not exist yet on a drive that has just been replaced. */
+/* Choose the size of a new mirror file, or 0 if it does not fit. It leaves the space of the pools
+ * free, whose files may not exist yet on a drive that has just been replaced. */
 static uint64_t co_fn
 size_choose(struct dev_dir *drive, const struct mirror_write *w)
 {
@@ -311,7 +319,8 @@ size_choose(struct dev_dir *drive, const struct mirror_write *w)
 	return 2 * MAX(least, MIN(wanted, room / 4) / SLOT_LEAST * SLOT_LEAST);
 }
 
-/* A new file may hold anything, so it gets its name when both slots are written. */
+/* Create the mirror's file. A new file may hold anything, so it gets its name only when both slots
+ * are written. */
 static int co_fn
 create(struct dev_dir *drive, struct mirror_write *w)
 {

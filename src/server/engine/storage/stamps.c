@@ -1,7 +1,8 @@
 /*
- * An engine can have over 100,000 shards, and writes its superblock several times a second. So it
- * moves their stamps to a file from time to time, and the superblock keeps only the newer ones.
- * A stamp is a lower bound: without the file, as in earlier releases, every shard still opens.
+ * Moves the shards' stamps (stamps.h) between the superblock and a file. An engine can have over
+ * 100,000 shards, and writes its superblock several times a second. So it moves their stamps to a
+ * file from time to time, and the superblock keeps only the newer ones. A stamp is a lower bound:
+ * without the file, as in earlier releases, every shard still opens.
  */
 #include "server/engine/storage/stamps.h"
 
@@ -10,7 +11,7 @@
 #include "proto/msg.h"
 #include "server/mgmt/recovery/image.h"
 
-enum { UNFILED_MAX = 2048 }; /* they fit beside SB_POOL_MAX pools */
+enum { UNFILED_MAX = 2048 }; /* this many fit into the superblock beside SB_POOL_MAX pools */
 
 bool
 stamps_are_many(const struct superblock *sb)

@@ -1,4 +1,4 @@
-/* See unopened.h. */
+/* Lists the pool shards that an engine cannot open, for its request to join the system. */
 #include "server/engine/storage/unopened.h"
 
 #include <sys/param.h>
@@ -32,7 +32,8 @@ target_add(struct target *t, void *arg)
 	return 0;
 }
 
-/* An engine with a hung target must still try to join, or the service takes it for dead. */
+/* Tell whether it is worth asking the targets. Asking could block on a hung target, and the engine
+ * must still try to join then, or the service takes it for dead. */
 static bool
 may_have_any(const struct engine *e)
 {

@@ -1,4 +1,8 @@
-/* Applies the commands that keys/requests.c proposes, and keeps the serials on pool handles. */
+/*
+ * Applies the commands that record, revoke and suspend the keys of agents and administrators
+ * (../keys/README.md). It also records on each pool handle the serial numbers of the keys that have
+ * used it.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <stdio.h>
@@ -42,7 +46,7 @@ key_enrol(struct state *st, const Mgmt__Key *msg)
 	first.id = msg->id;
 	first.name = msg->name;
 	first.serial = state_key_serial(st, msg->id);
-	must0(state_key_restore(st, &first)); /* it refuses a key that is there */
+	must0(state_key_restore(st, &first)); /* it does nothing if the key exists */
 	return state_key_by_serial(st, first.serial);
 }
 
@@ -72,8 +76,9 @@ lapsed_is_withdrawn(const struct st_lapsed *l, const void *st)
 	return any_withdrawn(st, l->keys, l->key_nr);
 }
 
-/* Close the handles of all withdrawn keys. Nobody knows who has a key or a handle without a serial,
- * so those end too. Their owners can open such handles again if they have a valid key. */
+/* Close the handles of all withdrawn keys. The service cannot tell whose key or handle it is if
+ * that has no serial, so those end too. Their owners can open such handles again if they have a
+ * valid key. */
 static void
 handles_end(struct state *st)
 {

@@ -1,4 +1,7 @@
-/* Applies the commands that change a container's recorded losses (requests/loss_reset.c). */
+/*
+ * Applies the commands that change a container's recorded losses of data: resetting the lost
+ * groups, and listing the objects and groups that a loss concerns (requests/loss_reset.c).
+ */
 #include <sys/param.h>
 
 #include "base/compare.h"

@@ -34,8 +34,8 @@ apply_note_change(struct ap *a)
 			a->st->changed_ms = a->st->now_ms;
 }
 
-/* A higher mark comes from an engine that has joined, so the decisions in mark_flags have been
- * carried out. */
+/* Record higher marks. A higher mark comes from an engine that has joined, which shows that the
+ * decisions in mark_flags have been carried out. */
 int
 apply_storage_marks(struct ap *a)
 {

@@ -67,8 +67,8 @@ apply_node_expire(struct ap *a)
 	return 0;
 }
 
-/* Remember the handle as lapsed. An exclusive one is not, because others may now open its pool or
- * container. */
+/* Remember the handle as lapsed, unless it is exclusive. Others may now open the pool or container
+ * of such a handle. */
 static void
 lapsed_note(struct state *st, const struct st_handle *h)
 {

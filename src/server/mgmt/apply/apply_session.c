@@ -43,7 +43,7 @@ apply_session_open(struct ap *a)
 	return 0;
 }
 
-/* The two commands of a fence list the uuids of their sessions as the handle. */
+/* Both commands of a fence have the uuids of their sessions in cmd->handle. */
 int
 apply_session_fence(struct ap *a)
 {

@@ -1,7 +1,8 @@
 /*
  * Applies the commands of `dmg system upgrade` and `dmg pool upgrade`, which enable features
  * (proto/feature.h). Each raises a version, so that the engines hear of it. A pool's upgrade also
- * starts a renewal if one is due. Like all commands, these must be deterministic (apply.c).
+ * starts a renewal of its placement (state/pools/state_seats.h) if one is due. Like all commands,
+ * these must be deterministic (apply.c).
  */
 #define LOG_FACILITY "mgmt"
 

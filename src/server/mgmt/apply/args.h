@@ -22,7 +22,8 @@ cmd_has_kind(const Ms__Cmd *cmd, const uint32_t *kinds)
 	return *kinds != 0;
 }
 
-/* One argument, which is stored in `field`. The kinds of command follow. */
+/* Declare one argument, which is stored in `field`. The remaining parameters are the kinds of
+ * command that have it. */
 #define CMD_ARG(name, field, type, arg, ...)                                                       \
 	struct name {                                                                              \
 		type arg;                                                                          \
@@ -68,7 +69,7 @@ CMD_ARG(rank_state_args, state, enum sys_rank_state, state, MS_CMD_RANK_STATE);
 /* The first epoch that the rank may have missed, and whether that is an estimate. A join has one
  * only if the rank has restarted without being marked down. */
 CMD_ARGS(rank_absence_args, uint64_t, lacks_from, bool, unsure, MS_CMD_RANK_DOWN, MS_CMD_JOIN);
-/* The storage has the writes up to this epoch. */
+/* The reverted storage has the writes up to this epoch. */
 CMD_ARGS(storage_outdated_args, uint64_t, epoch, enum mark_flags, flags, MS_CMD_STORAGE_OUTDATED);
 CMD_ARG(storage_accept_args, state, enum mark_flags, flags, MS_CMD_STORAGE_ACCEPT);
 
@@ -80,9 +81,9 @@ CMD_ARG(target_anew_args, number, uint32_t, index, MS_CMD_TARGET_ANEW);
 CMD_ARGS(target_failed_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_FAILED);
 CMD_ARGS(target_device_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_OUT,
 	 MS_CMD_TARGET_BACK);
-/* The command is about the targets that went down until that time. */
+/* The command applies to the targets that went down up to down_by_ms. */
 CMD_ARGS(targets_leave_args, uint64_t, down_by_ms, bool, interim, MS_CMD_TARGETS_LEAVE);
-/* This command has two forms. It has the second one if the epoch is not 0. */
+/* MS_CMD_ABSENCE_CONFIRM has two forms. It has the second one if the epoch is not 0. */
 CMD_ARG(absence_confirm_args, state, uint32_t, tolerated, MS_CMD_ABSENCE_CONFIRM);
 CMD_ARGS(absence_cover_args, uint64_t, epoch, enum absence_cover, how, MS_CMD_ABSENCE_CONFIRM);
 CMD_ARGS(loss_reset_args, uint64_t, epoch, uint32_t, scopes, MS_CMD_LOSS_RESET,
@@ -99,7 +100,8 @@ CMD_ARG(cont_forget_args, number, uint64_t, ended_before_ms, MS_CMD_CONT_FORGET)
 CMD_ARG(alloc_oids_args, number, uint64_t, oid_nr, MS_CMD_CONT_ALLOC_OIDS);
 CMD_ARG(snap_create_args, number, uint64_t, epoch, MS_CMD_CONT_SNAP_CREATE,
 	MS_CMD_CONT_SNAP_SCHEDULED);
-/* The versions under which the targets have found no weaker object. */
+/* The versions of the snapshot list and the pool map under which the targets have found no object
+ * with too little redundancy. */
 CMD_ARGS(cont_restore_args, uint64_t, snaps_at, uint32_t, map_version, MS_CMD_CONT_RESTORE);
 CMD_ARG(cont_rd_fac_fix_args, state, uint32_t, rd_fac, MS_CMD_CONT_RD_FAC_FIX);
 /* A new project gets the next free number after this one. */
@@ -109,7 +111,7 @@ CMD_ARG(quota_set_args, number, uint32_t, last_project, MS_CMD_QUOTA_SET);
 
 CMD_ARG(pool_connect_args, number, uint64_t, rights, MS_CMD_POOL_CONNECT);
 CMD_ARG(cont_open_args, number, uint64_t, rights, MS_CMD_CONT_OPEN);
-/* The number of the last orphan to close. */
+/* The sequence number of the last orphan to close. An orphan is a handle that no node holds. */
 CMD_ARG(orphans_close_args, number, uint64_t, orphan_seq, MS_CMD_ORPHANS_CLOSE);
 CMD_ARG(session_open_args, number, uint64_t, session, MS_CMD_SESSION_OPEN);
 CMD_ARG(session_idle_args, number, bool, idle, MS_CMD_SESSION_IDLE);

@@ -1,6 +1,6 @@
 /*
  * The commands by which release 9 changed the rd_fac of a container. Only old logs have them, so
- * they are frozen (old_rules.h). The rules of apply.c hold.
+ * they are frozen (old_rules.h). Like all commands, these must be deterministic (apply.c).
  */
 #include <daos_errno.h>
 
@@ -8,7 +8,8 @@
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/state/prop.h"
 
-/* It has shards or is about to, and is not an ordinary member that is up to date. */
+/* Tell whether a target has shards or is about to get some, and is not an ordinary member that is
+ * up to date. */
 static bool
 is_unsettled(const struct st_target *t)
 {
@@ -48,8 +49,9 @@ keeps_seats_while_down(const struct st_target *t)
 	return (map_role_keeps(t->role) || map_role_keeps(t->leave)) && !st_target_works(t);
 }
 
-/* Placement would put objects without redundancy on the targets of a pending exclusion, and on
- * those that keep their seats for another container's unprotected data. */
+/* Lower a container's rd_fac to 0. -DER_BUSY: placement would then put objects without redundancy
+ * on targets that are down. Those are the targets of a pending exclusion, and those that stay for
+ * another container's unprotected data. */
 int
 ap_rd_fac_drop(struct ap *a, struct st_cont *cont)
 {

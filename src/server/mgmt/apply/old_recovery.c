@@ -15,8 +15,8 @@ is_running_member(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && t->gap == 0 && t->state != TGT_ST_DOWN;
 }
 
-/* The shards that an engine could not open played no part in its join. Its restart ended every
- * consent to format failed storage. */
+/* Old rules: the shards that an engine could not open played no part in its join. Its restart ended
+ * every consent to format failed storage. */
 static int
 old_join(struct ap *a, int (*fn)(struct ap *a))
 {
@@ -45,7 +45,7 @@ old_join(struct ap *a, int (*fn)(struct ap *a))
 	return fn(a);
 }
 
-/* A target that was down could not start empty. */
+/* Old rule: a target that was down could not start empty. */
 static int
 old_target_anew(struct ap *a, const struct st_pool *pool, int (*fn)(struct ap *a))
 {
@@ -59,7 +59,7 @@ old_target_anew(struct ap *a, const struct st_pool *pool, int (*fn)(struct ap *a
 	return fn(a);
 }
 
-/* No exclusion could be taken back. */
+/* Old rule: no exclusion could be taken back. */
 static int
 old_pool_targets(struct ap *a, struct st_pool *pool)
 {
@@ -68,7 +68,8 @@ old_pool_targets(struct ap *a, struct st_pool *pool)
 	return ap_pool_targets(a, pool, req);
 }
 
-/* There were no interim rebuilds. At first, targets left only if all groups could do without. */
+/* Old rules: there were no interim rebuilds. In the earliest releases, targets left only if all
+ * groups could do without them. */
 static int
 old_targets_leave(struct ap *a, const struct st_pool *pool, int (*fn)(struct ap *a))
 {
@@ -86,8 +87,8 @@ old_targets_leave(struct ap *a, const struct st_pool *pool, int (*fn)(struct ap 
 	return fn(a);
 }
 
-/* A failure ended the rebuild, and a change of the layout retired no PARTIAL target. At first, such
- * a target's earlier return counted. */
+/* Old rules: a failure ended the rebuild, and a change of the layout retired no PARTIAL target. In
+ * the earliest releases, such a target's earlier return still counted. */
 static int
 old_move_step(struct ap *a, struct st_pool *pool, int (*fn)(struct ap *a))
 {
@@ -115,7 +116,7 @@ old_move_step(struct ap *a, struct st_pool *pool, int (*fn)(struct ap *a))
 	return 0;
 }
 
-/* A group that was skipped stayed so after a reintegration. */
+/* Old rule: a group that was skipped stayed so after a reintegration. */
 static int
 old_skip(struct ap *a, struct st_pool *pool, int (*fn)(struct ap *a))
 {
@@ -127,7 +128,7 @@ old_skip(struct ap *a, struct st_pool *pool, int (*fn)(struct ap *a))
 	return rc;
 }
 
-/* Nothing recorded that a loss had been accepted. */
+/* Old rule: nothing recorded that a loss had been accepted. */
 static int
 old_cont_prop_set(struct ap *a, struct st_cont *cont, int (*fn)(struct ap *a))
 {
@@ -140,7 +141,7 @@ old_cont_prop_set(struct ap *a, struct st_cont *cont, int (*fn)(struct ap *a))
 	return rc;
 }
 
-/* It played no part that other ranks had followed a discarded history. */
+/* Old rule: it did not matter that other ranks had followed a discarded history. */
 static int
 old_storage_outdated(struct ap *a, int (*fn)(struct ap *a))
 {

@@ -26,7 +26,8 @@ enum {
 
 /* --- the conversion --- */
 
-/* A pool that is being destroyed serves nobody, and no release can upgrade it. */
+/* Returns true if the pool lacks the level and still needs it. A pool that is being destroyed
+ * serves nobody, and no release can upgrade it. */
 static bool
 pool_is_below(const struct st_pool *pool, uint64_t level)
 {

@@ -1,4 +1,7 @@
-/* Makes the capability of a container handle or a session, which engines check by themselves. */
+/*
+ * Makes the capability of a container handle or a session. That is a signed statement of its rights
+ * and its container's properties, which engines can check without asking the service.
+ */
 #include <daos_errno.h>
 
 #include "base/coding/csum.h"
@@ -23,7 +26,8 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->rd_fac_max = cont_rd_fac(cont);
 }
 
-/* Handles that have lost their pool handle count as one user. */
+/* Return the bits of a capability that identify its user and job. All handles that have lost their
+ * pool handle count as one user. */
 static uint64_t
 user_bits(struct mgmt *mgmt, const struct st_handle *h)
 {

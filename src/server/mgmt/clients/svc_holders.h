@@ -1,6 +1,7 @@
 /*
- * Tells a target which sessions may hold delegations that it does not know of, from the reports of
- * the mounts (svc_holders.c).
+ * Tracks the holders, which are the sessions of mounts that may have delegations (README.md). From
+ * their reports, the leader tells a target which of them may have delegations that the target does
+ * not know of (svc_holders.c).
  */
 #ifndef SERVER_MGMT_SVC_HOLDERS_H
 #define SERVER_MGMT_SVC_HOLDERS_H
@@ -14,8 +15,8 @@ int co_fn ms_holder_report(struct mgmt *mgmt, struct st_handle *session,
  * delegs.SessionsReq. */
 uint64_t ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms,
 			    uint32_t map_ver);
-/* Tell whether the rank, or with MGMT_RANK_NONE every rank, knows all write delegations that the
- * open session has by this map or a later one. */
+/* Tell whether a rank knows all write delegations of an open session, under this map version or a
+ * later one. With MGMT_RANK_NONE, tell whether every rank does. */
 bool ms_holder_has_claimed(const struct mgmt *mgmt, const struct st_handle *session,
 			   uint32_t map_ver, uint32_t rank);
 /* Tell whether others should stop waiting for a holder, because it is silent or makes no progress.

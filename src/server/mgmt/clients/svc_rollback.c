@@ -1,7 +1,8 @@
 /*
- * Gives a rollback its container. One command refuses or evicts the other handles and sets the
- * mark, and the reply waits until no engine accepts their capabilities. The same command removes
- * the mark, so nobody can accept the mixed state beside a rollback that still runs.
+ * Gives a rollback exclusive use of its container (proto/rollback.h). One command refuses or evicts
+ * the other handles, and flags the container. The reply waits until no engine accepts their
+ * capabilities. The same kind of command removes the flag, so nobody can accept the mixed state
+ * while a rollback still runs.
  */
 #include "proto/msg.h"
 #include "server/mgmt/history/history.h"
@@ -52,7 +53,7 @@ ms_rollback_sessions_end(struct mgmt *mgmt, const struct st_handle *h)
 
 	if (!may_roll_back(h))
 		return -DER_NO_PERM;
-	/* It comes only from a rollback that has the mark. */
+	/* Only a rollback that has flagged the container may ask for this. */
 	if (cont_rollback_epoch(h->cont) == 0)
 		return -DER_NOTSUPPORTED;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSIONS_END);

@@ -189,7 +189,8 @@ cont_find(const struct mgmt *mgmt, const uuid_t pool_uuid, const uuid_t uuid)
 	return pool != NULL ? state_cont(pool, uuid) : NULL;
 }
 
-/* A copy of a container has the locks of the original, whose sessions cannot write it. */
+/* Returns true if the fence belongs to this container and is not confirmed yet. A copy of a
+ * container has the locks of the original, whose sessions cannot write it. */
 static bool
 is_unfenced(const struct st_fence *fence, const struct st_cont *cont)
 {

@@ -200,7 +200,8 @@ silent_replicas_drop(struct mgmt *mgmt)
 	return rc == -DER_BUSY ? -DER_AGAIN : rc;
 }
 
-/* A new leader listens for a while, unless nobody is left who could call. */
+/* Returns true once the leader has waited long enough for servers and clients to call. A new leader
+ * listens for a while, unless nobody is left who could call. */
 static bool
 has_heard_all(struct mgmt *mgmt)
 {

@@ -34,7 +34,8 @@ health_caller_limits(struct health *h)
 	}
 }
 
-/* cont is a container whose quotas show this one. */
+/* Add a finding if a quota is full or has lately refused a write. cont is a container for which
+ * `list-quotas` shows this quota. */
 static void
 tally_judge(struct health *h, const struct tally *t, const struct st_cont *cont, const char *whose)
 {
@@ -44,7 +45,8 @@ tally_judge(struct health *h, const struct tally *t, const struct st_cont *cont,
 		const bool full = (double)used * 100 >= (double)t->limit[u] * FULL_PCT;
 		char texts[2][BYTES_STR_LEN];
 
-		/* A program that was refused has often removed its unfinished file. */
+		/* Usage alone is not enough, because a program that was refused has often removed
+		 * its unfinished file. */
 		if (t->limit[u] == 0 ||
 		    (!full && (t->unmet_ns[u] == 0 ||
 			       xs_now_ns(h->mgmt->xs) > t->unmet_ns[u] + RECENT_S * SECOND_NS)))

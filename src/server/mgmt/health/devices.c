@@ -170,7 +170,8 @@ has_failed(const void *arg, const struct st_target *t)
 	return st_target_broken(t);
 }
 
-/* The service records a failed target a moment after the engine has reported it. */
+/* Returns true if the service has recorded a target of the rank as broken. It does that a moment
+ * after the engine has reported the failure. */
 static bool
 is_failure_recorded(const struct health *h, const struct st_rank *rank)
 {

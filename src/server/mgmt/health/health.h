@@ -14,15 +14,16 @@
 /* What is known of one rank. */
 struct health_rank {
 	const struct st_rank *rank;
-	const Met__Reply *engine;           /* what it has just answered, or NULL */
+	const Met__Reply *engine;           /* the engine's answer to the survey, or NULL */
 	bool unchecked;                     /* it has not answered the survey, or has no lease */
 	const Mgmt__Encryption *encryption; /* NULL: not known */
 	uint32_t state;     /* enum sys_rank_state; SYS_ST_JOINED: it sends heartbeats */
-	const char *reason; /* for the state, or NULL */
+	const char *reason; /* why it is in that state, or NULL */
 	bool explained;     /* a finding says why it does not serve */
 };
 
-/* One judgement. Nothing yields while it is made, so pointers into the state stay valid. */
+/* The context of one evaluation. Nothing yields during it, so pointers into the state stay
+ * valid. */
 struct health {
 	struct mgmt *mgmt;
 	const struct state *st;
@@ -36,7 +37,7 @@ struct health {
 		struct forecast ahead;
 	} * forecasts;
 	uint32_t forecast_nr;
-	uint64_t surveyed_version; /* of the system, when the engines were asked */
+	uint64_t surveyed_version; /* the system version when the engines were asked */
 	bool *troubled;            /* one flag for each of `pools` */
 	uint32_t *scratch;         /* room for st->rank_nr ranks, for any function */
 };
@@ -46,7 +47,7 @@ struct finding {
 	Health__Severity severity;
 	const uint32_t *ranks; /* ascending */
 	uint32_t rank_nr;
-	/* The ranks are out of service for this cause. They are not also reported as silent or
+	/* This finding is why the ranks are out of service. They are not also reported as silent or
 	 * failed, and dmg shows the text as the reason for their state. */
 	bool explains_ranks;
 	const struct st_pool *pool; /* or NULL */
@@ -65,16 +66,18 @@ void health_say(struct health *h, struct finding finding, const char *fmt, ...)
 #define health_text(h, ...) findings_text((h)->findings, __VA_ARGS__)
 /* "0-2,5" */
 #define health_ranks_text(h, ranks, nr) findings_ranks((h)->findings, ranks, nr)
-/* Adds one finding for all ranks that pass the test, if there are any. Its text is "Rank 1 ONE" or
- * "Ranks 1-2 MANY". The ranks are appended to a command that ends with '='. */
+/* Add one finding for all ranks that pass the test, if there are any. Its text is "Rank 1 "
+ * followed by `one`, or for several ranks "Ranks 1-2 " followed by `many`. If its command ends with
+ * '=', the ranks are appended to that. */
 void health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
 		      struct finding finding, const char *one, const char *many);
-/* Give the finding the ranks that have a target of its pool which passes the test, in h->scratch.
- * Returns them as "rank 1" or "ranks 1-2", or NULL if there are none. */
+/* health_name_ranks() tests each target of the finding's pool, and gives the finding the ranks of
+ * those that pass. The list is kept in h->scratch. It returns them as "rank 1" or "ranks 1-2", or
+ * NULL if there are none. */
 typedef bool health_test(const struct health *h, const struct finding *f,
 			 const struct st_target *t);
 const char *health_name_ranks(struct health *h, struct finding *f, health_test *test);
-/* "rank 1" or "ranks 1-2" */
+/* Return ranks as "rank 1" or "ranks 1-2". */
 const char *health_rank_words(struct health *h, const uint32_t *ranks, uint32_t nr);
 /* Tell whether the rank runs and sends heartbeats. */
 bool health_serves(const struct health *h, uint32_t rank);
@@ -94,7 +97,7 @@ int health_report_store(struct mgmt *mgmt, const Health__ServerReport *report);
 /* Return the current report with this index; NULL after the last one. */
 const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
 
-/* --- the kinds of findings, in the order of the table in judge.c --- */
+/* --- the checks that add findings, in the order of the table in judge.c --- */
 
 /* devices.c */
 void health_device_faults(struct health *h);
@@ -127,7 +130,7 @@ void health_rebuild(struct health *h, const struct st_pool *pool);
 
 /* losses.c */
 /* Compute what giving up the storage of a set costs in the finding's pool, or in all, and set
- * f->loses. Every such remedy calls it. */
+ * f->loses. Every finding that advises giving up storage must call this. */
 struct ms_cost health_cost(struct health *h, const struct target_set *set, struct finding *f);
 void health_empty_ranks(struct health *h);
 /* Return words that say how surely the container is empty, or NULL if it may have data. */
@@ -135,7 +138,8 @@ const char *health_emptiness(struct health *h, const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */
-/* Tell whether the target is down. A finding that names such ranks is shown as their effect. */
+/* Tell whether the target is down. A finding that names such ranks is shown as an effect of their
+ * failure. */
 health_test health_is_down;
 /* Each of these adds a finding if it knows why the pool is not being rebuilt, and returns whether
  * it has. */
@@ -164,7 +168,8 @@ void health_schedules(struct health *h, const struct st_pool *pool);
 /* Fill in h->forecasts, before the judgement begins. */
 int co_fn health_forecasts_fill(struct health *h);
 void health_space(struct health *h, const struct st_pool *pool);
-/* Return a sentence for findings that name `dmg pool upgrade`, or "" if that ends no promise. */
+/* Return a warning sentence for findings that advise `dmg pool upgrade`, or "" if that command
+ * would not reduce the failures that the pool tolerates. */
 const char *health_renewal_caveat(const struct health *h, const struct st_pool *pool);
 /* Say in the finding how much room the pool's rebuild needs. */
 void health_room_needed(struct health *h, struct finding *f);

@@ -9,10 +9,14 @@
 
 /* What the reports say about one rank. */
 struct symptoms {
-	uint32_t other_nr; /* the ranks at the other ends of its faults, in h->scratch */
+	/* The number of other ranks that its failed probes involve. Their numbers are in
+	 * h->scratch. */
+	uint32_t other_nr;
+	/* The failed probes that involve the rank, and those in which only large messages are
+	 * lost. */
 	uint32_t large_nr, fault_nr;
-	uint32_t target; /* that the others cannot reach */
-	bool reports;    /* it cannot reach some others itself */
+	uint32_t target; /* the target of this rank that the others cannot reach */
+	bool reports;    /* this rank itself cannot reach some others */
 	bool unleased;
 };
 
@@ -39,7 +43,7 @@ symptoms_of(struct health *h, const struct reach *reach, uint32_t rank)
 	return s;
 }
 
-/* Fills in the kind and the command. Returns the cause and the remedy. */
+/* Fill in the kind and the command of the finding. Returns a text with the cause and the remedy. */
 static const char *
 diagnose(struct health *h, uint32_t rank, const struct symptoms *s, struct finding *f)
 {
@@ -126,7 +130,8 @@ links_judge(struct health *h)
 	}
 }
 
-/* Returns whether the heartbeats report a fault between ranks that are in service. */
+/* Add the findings that follow from the heartbeats. Returns whether these report a fault between
+ * ranks that are in service. */
 static bool
 reports_judge(struct health *h)
 {

@@ -1,5 +1,5 @@
 /*
- * Collects the facts for the findings that are not in the replicated state.
+ * Collects those facts for the health findings that are not in the replicated state.
  *
  * Servers send reports by themselves, for as long as they have something to report, such as an
  * engine that has ended. health_ranks_fill() combines them with the survey (leader/survey.c) and
@@ -116,7 +116,7 @@ svc_server_report(struct mgmt *mgmt, struct ms_req *req)
 	return health_report_store(mgmt, req->msg);
 }
 
-/* --- all of it, by rank --- */
+/* --- combining the facts for each rank --- */
 
 /* Tell whether an ended engine in a server's report is this rank's. One that has not run since its
  * server started has no rank number, so its address is compared. */

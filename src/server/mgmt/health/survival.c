@@ -154,7 +154,8 @@ struct replicas {
 	uint32_t broken_nr; /* their ranks are in h->scratch */
 };
 
-/* A rank that is out of service has its own warning, which is not repeated for its replica. */
+/* Returns true if there is no need to warn of this rank's replica of the service. A rank that is
+ * out of service has its own warning, which is not repeated for its replica. */
 static bool
 counts_as_reliable(struct health *h, const struct health_rank *r, const struct rnode_server *s)
 {

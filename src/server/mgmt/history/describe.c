@@ -179,7 +179,8 @@ of_snap_destroy(struct describing *d)
 	return true;
 }
 
-/* A client rolls back by itself. Before and after that, it has the service end all sessions. */
+/* Records the request as part of a rollback (returns true) only if it names no single session. A
+ * client rolls back by itself. Before and after that, it has the service end all sessions. */
 static bool
 of_rollback(struct describing *d)
 {
@@ -193,7 +194,8 @@ of_mixed_state(struct describing *d)
 	return ((const Mgmt__ContRollbackReq *)d->msg)->accepts;
 }
 
-/* One run of the checker can make several resets. */
+/* Records the request (returns true) only if it names something to reset. One run of the checker
+ * can make several resets. */
 static bool
 of_loss_reset(struct describing *d)
 {

@@ -13,7 +13,8 @@
 #include "base/time_units.h"
 #include "server/mgmt/state/records/history.h"
 
-enum { MERGE_MS = 60000 }; /* equal requests without an id share an entry for so long */
+/* Equal requests without an id share one entry if they come within the same MERGE_MS. */
+enum { MERGE_MS = 60000 };
 
 /* The entry of a request that is being handled. */
 struct ms_change {
@@ -22,6 +23,7 @@ struct ms_change {
 	bool attached;
 };
 
+/* Set the entry's time and id. All repetitions of a request get the same id. */
 static void
 stamp(struct mgmt *mgmt, struct change_record *r, const Mgmt__CmdId *id)
 {
@@ -113,7 +115,7 @@ change_end(struct mgmt *mgmt, struct ms_req *req, struct ms_change *c, int rc)
 int co_fn
 ms_history_handle(struct mgmt *mgmt, struct ms_req *req)
 {
-	struct ms_change c; /* most requests never touch it */
+	struct ms_change c; /* uninitialized, because most requests never use it */
 	bool described = history_describe(mgmt->st, req, &c.record);
 	int rc;
 
@@ -125,7 +127,8 @@ ms_history_handle(struct mgmt *mgmt, struct ms_req *req)
 	rc = req->row->fn(mgmt, req);
 	req->change = NULL;
 	if (!described && rc == -DER_NO_PERM && history_describe_denied(mgmt->st, req, &c.record)) {
-		stamp(mgmt, &c.record, NULL); /* all nodes of a job may try that */
+		/* Without the request id, as all nodes of a job may be refused. */
+		stamp(mgmt, &c.record, NULL);
 		described = true;
 	}
 	return described ? change_end(mgmt, req, &c, rc) : rc;

@@ -1,4 +1,7 @@
-/* The leader's part in the history of changes. See README.md. */
+/*
+ * The leader's part in the history, which records who has made which administrative change
+ * (README.md).
+ */
 #ifndef MGMT_HISTORY_H
 #define MGMT_HISTORY_H
 

@@ -121,7 +121,8 @@ record_hash(const struct change_record *r, uint64_t seed)
 	return seed;
 }
 
-/* Users choose these texts, so none may end the line, imitate a field or push one out. */
+/* Append key="text" to a log line. Users choose these texts, so they are escaped and cut: none may
+ * end the line, imitate a field or push one out. */
 static void
 field_add(char line[LOG_LINE_LEN], const char *key, const char *text, size_t max)
 {

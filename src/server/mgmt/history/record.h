@@ -1,4 +1,7 @@
-/* An entry of the history while it is being written. The service and daos_server share this. */
+/*
+ * Builds an entry of the history of administrative changes (README.md). Both the management service
+ * and daos_server use this.
+ */
 #ifndef MGMT_HISTORY_RECORD_H
 #define MGMT_HISTORY_RECORD_H
 
@@ -27,7 +30,7 @@ void record_detail(struct change_record *r, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* Appends a property, which need not be valid, as NAME:VALUE. An ACL appears as its entries. */
 void record_prop(struct change_record *r, const Mgmt__Prop *prop);
-/* Returns a hash of who has done what. The node does not count. */
+/* Return a hash of the user, job, operation, pool, container and details. The node is left out. */
 uint64_t record_hash(const struct change_record *r, uint64_t seed);
 /* Writes it to the log of this process as one line. */
 void record_log(const struct change_record *r);

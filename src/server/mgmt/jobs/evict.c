@@ -9,7 +9,7 @@
 
 enum { BATCH_NR = 1024 };
 
-/* The handles of one command. */
+/* The handles that one command evicts. All are of one pool. */
 struct batch {
 	struct batch *next;
 	uuid_t pool;

@@ -6,7 +6,8 @@
 #include "server/mgmt/leader/leader.h"
 
 /* --- names.c --- */
-/* Return a pool handle's cap_who(), and remember its names for a while after it is closed. */
+/* Return the cap_who() of a pool handle, which is the hash by which engines know its user and job.
+ * The names are remembered until a while after the handle is closed. */
 uint64_t ms_names_note(struct mgmt *mgmt, const struct st_handle *h);
 /* Fill in each row's user, and with_job also its job, where they are known. Remember the jobs that
  * the engines have named. */
@@ -16,37 +17,41 @@ void ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_
 bool ms_user_seen(struct mgmt *mgmt, const char *user);
 void ms_names_forget(struct mgmt *mgmt);
 
-/* What an administrator has named. */
+/* The user, and optionally the job, to which an administrator's command applies. */
 struct job_subject {
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
-	char job[NAME_TEXT_LEN]; /* escaped; empty: all */
+	char job[NAME_TEXT_LEN]; /* escaped; empty: all of the user's jobs */
 };
 enum { SUBJECT_LIMITED = 1, SUBJECT_CONNECTED = 2 };
-/* Find the subject. If user is empty, find the user who has that job: first among the limited or
- * connected ones, as `first` says, and then among all recent ones. -DER_NONEXIST: no user has the
- * job; -DER_MISMATCH: several have; -DER_INVAL. May yield. */
+/* Find the subject of a command. If user is empty, find the user who has that job. `first` says
+ * where to look first: among the subjects with a limit (SUBJECT_LIMITED), or those with a handle
+ * (SUBJECT_CONNECTED). All recent ones come next. -DER_NONEXIST: no user has the job.
+ * -DER_MISMATCH: several have. -DER_INVAL. May yield. */
 int co_fn ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
 			  struct job_subject *ret);
 bool ms_subject_has(const struct job_subject *subject, const struct st_handle *pool_handle);
 
 /* --- limits.c --- */
 enum { RATE_RANK_BITS = 1024 };
+/* One rate limit, with the state of the controller that divides it among the engines. The
+ * controller adjusts the engines' rate in steps (rates.c). */
 struct rate_limit {
 	struct job_subject subject;
-	uint64_t who;
+	uint64_t who;                        /* the hash of the subject */
 	uint64_t step_ns;                    /* when the present step began */
 	uint64_t ranks[RATE_RANK_BITS / 64]; /* a bit for each that has reported in this step */
+	/* One for bytes and one for requests. */
 	struct rate_control {
 		uint64_t limit;  /* 0: none */
-		double fraction; /* of the limit, that each engine may serve */
-		double credit_s; /* what was used too little, in seconds of the limit */
+		double fraction; /* each engine may serve this fraction of the limit */
+		double credit_s; /* the unused part of the limit, in seconds at the full rate */
 		double used;     /* in this step */
 		bool waited;
 	} units[RATE_UNIT_NR];
 };
 struct ms_limits {
-	uint64_t attrs_hash;  /* of the attributes that they come from */
-	uint32_t rebuild_pct; /* 0: the default */
+	uint64_t attrs_hash;  /* a hash of the attributes from which the limits come */
+	uint32_t rebuild_pct; /* the rebuild's share of a busy target; 0: the default */
 	uint32_t nr;
 	struct rate_limit all[];
 };

@@ -17,7 +17,8 @@ enum { RECENT_NR = 1024 };
 struct recent_name {
 	uint64_t who;
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN], job[HANDLE_JOB_MAX + 1];
-	bool stated; /* requests had it, in the last survey */
+	/* The last survey of the engines has found requests that stated this job name. */
+	bool stated;
 };
 
 static uint64_t
@@ -107,7 +108,9 @@ row_fill(const char *user, const char *job, void *arg)
 	for (size_t i = 0; i < f->nr; i++) {
 		if (((f->missing[i]->who ^ who) & CAP_USER_MASK) != 0)
 			continue;
-		if (f->missing[i]->who != who) { /* its job may have no handle that names it */
+		/* The user matches but the job does not. No handle may name the row's job, so fill
+		 * in at least the user. */
+		if (f->missing[i]->who != who) {
 			if (f->missing[i]->user != NULL && f->missing[i]->user[0] == '\0')
 				f->missing[i]->user = arena_str(f->arena, user);
 			continue;
@@ -147,7 +150,7 @@ ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr,
 	names_walk(mgmt, row_fill, &f);
 	for (uint32_t i = 0; with_job && mgmt->names != NULL && i < RECENT_NR; i++)
 		mgmt->names[i].stated = false;
-	while (nr-- > 0) /* the busiest last, so that no other replaces it */
+	while (nr-- > 0) /* the busiest job last, so that no other replaces its entry */
 		if (stated[nr])
 			stated_note(mgmt, rows[nr]);
 }
@@ -174,7 +177,8 @@ user_match(const char *user, const char *job, void *arg)
 	return s->rc == 0;
 }
 
-/* A handle records only the beginning of a long name. */
+/* Cut an escaped job name to HANDLE_JOB_MAX characters, because a handle records only the beginning
+ * of a long name. */
 static void
 job_cut(char *escaped)
 {

@@ -9,7 +9,8 @@
 
 enum { ASK_MS = 1000 };
 
-/* A copy that outlives the engines' answers. */
+/* Copy a row into the request's arena, so that it outlives the engines' answers, and add the labels
+ * of its pool and container. */
 static Share__Load *
 row_copy(struct mgmt *mgmt, struct ms_req *req, const Share__Load *from)
 {

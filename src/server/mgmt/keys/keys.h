@@ -9,8 +9,9 @@ struct mgmt;
 struct ms_req;
 /* Record a use of the key, which may be NULL. from: a machine's name or address. */
 int co_fn ms_key_used(struct mgmt *mgmt, struct st_key *key, const char *from);
-/* Enrol or find the key of a caller of daos_server. -DER_NO_PERM: it is withdrawn. Without a key,
- * or below level 8, this succeeds without a result. */
+/* Find or register the key of a caller of daos_server, and get its serial number. -DER_NO_PERM: the
+ * key is revoked or suspended. If the caller has no key, or the system is below level 8, this
+ * succeeds without a serial. */
 int co_fn ms_key_admit(struct mgmt *mgmt, Mgmt__Key *msg, uint32_t *ret_serial);
 /* Close all handles if they were opened under another system key. Call this before each request. */
 int co_fn ms_key_change_note(struct mgmt *mgmt);

@@ -18,10 +18,12 @@ enum {
 
 /* What a rank has said of its clock. Offsets are to the leader's monotonic clock. */
 struct rank_clock {
-	uint64_t at_ns; /* monotonic; 0: it has said nothing */
+	uint64_t at_ns; /* monotonic: when it reported; 0: never */
 	int64_t offset_ns;
 	uint64_t stored_ns;
-	uint64_t wrong_since_ns; /* monotonic: its first report in a row that did not agree, or 0 */
+	/* Since when all its reports have disagreed with the other clocks, by the monotonic clock,
+	 * or 0. */
+	uint64_t wrong_since_ns;
 };
 
 /* A client node whose clock was wrong when it last connected to a pool. */
@@ -33,10 +35,10 @@ struct client_clock {
 
 struct ms_clock {
 	uint64_t epoch;    /* mgmt->epoch of the leadership for which this is valid */
-	uint64_t since_ns; /* monotonic: its first report */
+	uint64_t since_ns; /* monotonic: when this leader got its first report */
 	uint64_t steered_ns;
-	bool served; /* an engine may have had a lease under this leader */
-	bool has_agreed;
+	bool served;              /* an engine may have had a lease under this leader */
+	bool has_agreed;          /* agreed_offset_ns is valid */
 	int64_t agreed_offset_ns; /* of the clock that most servers have */
 	uint64_t behind_since_ns; /* the system time has been behind that clock since then, or 0 */
 	struct client_clock clients[MS_CLIENT_CLOCKS];
@@ -48,7 +50,8 @@ struct mgmt;
  * none. */
 void ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report,
 		    bool joining);
-/* May an engine get a lease? Not in the first moments of a system whose time is not set yet. */
+/* Tell whether engines may get leases. They may not in the first moments of a system whose time is
+ * not set yet. */
 bool ms_clock_serves(struct mgmt *mgmt);
 /* Make the system time for a reply. NULL: there is no memory, or the replica runs without a system
  * clock. */

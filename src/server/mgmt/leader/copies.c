@@ -34,7 +34,8 @@ enum {
 
 /* --- images --- */
 
-/* Commands that change an image without raising sys_version, and that matter after a recovery. */
+/* Returns true for the commands that change an image without raising sys_version, and that matter
+ * after a recovery. */
 static bool
 changes_image(uint32_t kind)
 {

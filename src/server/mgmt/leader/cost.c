@@ -20,6 +20,7 @@ struct doubt {
 	bool surveyed;
 };
 
+/* Tell whether the pool counts on a target that may have lost its data too. */
 static bool
 is_in_doubt(const void *arg, const struct st_target *t)
 {

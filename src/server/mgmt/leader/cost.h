@@ -1,6 +1,6 @@
 /*
- * Tells whether a command would give up data. Every such command, and every advice of health, asks
- * here first.
+ * Tells whether a command that gives up some storage would lose data. Every such command asks here
+ * first, and so does health before it advises one.
  */
 #ifndef MGMT_LEADER_COST_H
 #define MGMT_LEADER_COST_H
@@ -13,16 +13,17 @@ enum {
 	COST_TIME_LEN = 32,
 };
 
-/* What giving up some storage costs, over any number of pools. It starts empty, and points into the
- * state. */
+/* The cost of giving up some storage, summed over any number of pools. Initialize it with zeros. It
+ * points into the state. */
 struct ms_cost {
-	bool surveyed;  /* input: the devices were just tested, so their results count */
-	uint32_t flags; /* enum loss_cost, of all containers */
-	uint32_t cont_nr;
-	const struct st_cont *worst;
+	bool surveyed;    /* input: the devices were just tested, so their results count */
+	uint32_t flags;   /* enum loss_cost, of all containers */
+	uint32_t cont_nr; /* the containers that are affected */
+	const struct st_cont *worst; /* the one with the highest cost, and that cost */
 	uint32_t worst_flags;
-	struct loss_span span;
-	uint32_t awaited[COST_RANKS_MAX]; /* with COST_AT_RISK: ranks in doubt, ascending */
+	struct loss_span span; /* the writes that older copies may lack */
+	/* With COST_AT_RISK: the ranks whose copies are out of reach, in ascending order. */
+	uint32_t awaited[COST_RANKS_MAX];
 	uint32_t awaited_nr;
 };
 
@@ -36,7 +37,7 @@ void ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct tar
 const char *ms_cost_text(const struct ms_cost *cost, char text[COST_TEXT_LEN]);
 /* Insert a rank into an ascending list, and return the list's new length. */
 uint32_t ms_rank_insert(uint32_t *ranks, uint32_t nr, uint32_t rank);
-/* "2026-01-02 03:04:05 UTC" */
+/* Format the time of an epoch as in "2026-01-02 03:04:05 UTC". */
 const char *ms_epoch_text(uint64_t epoch, char text[COST_TIME_LEN]);
 
 #endif

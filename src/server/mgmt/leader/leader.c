@@ -1,4 +1,7 @@
-/* What all code on the leader uses: its coroutines, committing commands, and looking things up. */
+/*
+ * Helpers for all code that runs on the leader of the management service. They start and count its
+ * coroutines, commit commands to the Raft log, and look up ranks and handles.
+ */
 #include "server/mgmt/leader/leader.h"
 
 #include <stdlib.h>
@@ -10,7 +13,7 @@
 #include "base/mem.h"
 #include "base/time_units.h"
 
-/* --- coroutines of ours ---------------------------------------------------------------------- */
+/* --- the service's coroutines --- */
 
 bool
 ms_enter(struct mgmt *mgmt)
@@ -29,7 +32,7 @@ ms_leave(struct mgmt *mgmt)
 		co_waitq_wake_all(&mgmt->idle_wq);
 }
 
-/* fn ends with ms_leave(). */
+/* fn must call ms_leave() when it ends. */
 int
 ms_spawn(struct mgmt *mgmt, void (*fn)(void *), void *arg)
 {

@@ -306,7 +306,7 @@ ms_map_version_at(struct mgmt *mgmt, const struct st_pool *pool, uint64_t sys_ve
 /* --- messages --- */
 
 /* Add the targets that have changed since m->base_version as runs of equal ones, or all targets if
- * log is NULL. If m->targets is NULL, only count the runs. */
+ * log is NULL. If m->targets is NULL, only count the runs. Returns false if memory runs out. */
 static bool
 runs_add(struct arena *a, const struct st_pool *pool, const struct map_log *log, Mgmt__PoolMap *m)
 {

@@ -1,6 +1,7 @@
 /*
- * What the leader knows about the age of each rank's storage. marks.c explains the marks, by which
- * it detects reverted storage.
+ * Detects storage that has been reverted, for example to an old disk image. Each rank reports a
+ * mark, which is an epoch that its storage is known to have reached. Storage that later shows a
+ * lower epoch is outdated. marks.c has the details.
  */
 #ifndef MGMT_LEADER_MARKS_H
 #define MGMT_LEADER_MARKS_H
@@ -14,7 +15,7 @@
 enum storage_age {
 	STORAGE_UNKNOWN,  /* the rank has not reported to this leader */
 	STORAGE_CURRENT,  /* as far as anybody can tell */
-	STORAGE_OUTDATED, /* older than what the rank has had */
+	STORAGE_OUTDATED, /* older than a mark that the rank has reported */
 	STORAGE_NEWER,    /* it knows of a later state of the service than this one */
 };
 
@@ -26,14 +27,14 @@ struct rank_storage {
 	enum storage_age age;
 	uint64_t checked_ns; /* monotonic: its last heartbeat, or since when it is outdated */
 	uint64_t tested_ns; /* monotonic: when the engines last tested their devices for its sake */
-	uint64_t ceiling;   /* of outdated storage */
+	uint64_t ceiling;   /* the highest epoch that outdated storage can have */
 };
 
 struct ms_marks {
 	uint64_t epoch;       /* mgmt->epoch of the leadership for which this is valid */
 	uint64_t recorded_ns; /* monotonic: when the marks were last put into the log */
 	bool unrecorded;      /* some rank has reported a mark since */
-	bool urgent;          /* that one is to be logged at once */
+	bool urgent;          /* that mark is to be logged at once */
 	bool recording;
 	bool any_newer; /* some rank may be STORAGE_NEWER */
 };
@@ -41,8 +42,8 @@ struct ms_marks {
 struct mgmt;
 struct ms_req;
 
-/* Check the age of the storage with which a rank joins again. 1: it may not join, and req has the
- * answer. Yields only if the result is not 0. */
+/* Check the age of the storage with which a rank joins again. Returns 1 if the rank may not join,
+ * and req then has the answer. It yields only if the result is not 0. */
 int co_fn ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank);
 /* Forget the marks of a rank that has joined with other storage than before, or for the first
  * time. */

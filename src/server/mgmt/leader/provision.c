@@ -4,9 +4,9 @@
  * and with every answer while a creation is pending.
  *
  * If the creation fails, for lack of room or with an I/O error, the rank's groups and the rebuild
- * would wait for it. So its targets are marked as failed, and the leader tries again until an
- * attempt succeeds. They are marked down without waiting for their lease to end, because they have
- * never answered a client.
+ * would wait for it. So the rank's targets are marked as failed, and the leader tries again until
+ * an attempt succeeds. They are marked down without waiting for their lease to end, because they
+ * have never answered a client.
  */
 #define LOG_FACILITY "mgmt"
 

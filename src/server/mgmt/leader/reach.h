@@ -1,6 +1,7 @@
 /*
  * The leader's records of ranks that send heartbeats, but cannot reach each other or cannot serve.
- * reach.c explains how it bars such ranks.
+ * To remove such a fault, the leader bars some ranks: it grants them no lease and refuses their
+ * joins, so they are marked down. reach.c has the steps.
  */
 #ifndef MGMT_LEADER_REACH_H
 #define MGMT_LEADER_REACH_H
@@ -12,15 +13,16 @@ enum {
 	/* The leader acts on a fault when it has known it for so long. By then the other ranks have
 	 * probed both ends, and a rank that has died has lost its lease. */
 	REACH_CONFIRM_MS = 4000,
-	REACH_COVER_MAX = 64,
+	REACH_COVER_MAX = 64, /* the most ranks that one choice can bar */
 };
 
 /* A target that a rank cannot reach. */
 struct reach_fault {
 	uint32_t rank, target;
-	uint32_t failing_s;
+	uint32_t failing_s; /* how long the probes have been failing */
 	bool only_large, in_use;
-	uint64_t known_ns; /* since then the leader has known it, and both ranks were in service */
+	/* Since when the leader has known the fault, with both ranks in service. */
+	uint64_t known_ns;
 };
 
 /* A rank that has reported a fault, or that is or was barred. */
@@ -29,13 +31,14 @@ struct reach_rank {
 	uint64_t heard_ns; /* its last heartbeat or attempt to join */
 	uint32_t fault_nr;
 	struct reach_fault faults[UNREACHED_MAX];
-	/* Since then the rank has been granted leases, but says that it has none; or 0. */
+	/* Since when the rank has been saying that it has no lease, although it was granted one; or
+	 * 0. */
 	uint64_t unleased_ns;
 	uint64_t granted_ns;       /* when it was last granted a lease */
 	uint64_t unleased_version; /* the sys_version that it knew then */
 	uint64_t bar_id;           /* 0: it is not barred */
 	uint64_t bar_ns;           /* when it was barred, or last let in; 0 = never */
-	uint64_t quiet_ns;         /* barred: since then it has had no fault */
+	uint64_t quiet_ns;         /* while it is barred: since when it has had no fault */
 	uint32_t probation_ms;     /* it may join after so long without a fault */
 };
 
@@ -73,7 +76,7 @@ void ms_reach_forget(struct mgmt *mgmt);
 /* --- reach_choose.c --- */
 
 struct reach_choice {
-	uint32_t ranks[REACH_COVER_MAX]; /* without these no fault is left */
+	uint32_t ranks[REACH_COVER_MAX]; /* barring these ranks leaves no fault */
 	uint32_t nr;
 	bool confirmed; /* some fault has lasted for REACH_CONFIRM_MS */
 	bool allowed;   /* all pools can do without all of these ranks */

@@ -225,7 +225,8 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 	}
 }
 
-/* A map that arrives while the rank creates the pool reaches only some of its targets. */
+/* Returns true if the rank's answer shows a target without any map of the pool. A map that arrives
+ * while the rank creates the pool reaches only some of its targets. */
 static bool
 has_no_map(const struct ms_answer *answer)
 {

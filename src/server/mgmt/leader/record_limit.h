@@ -1,6 +1,6 @@
 /*
- * The limit on the total size of the service's records (record_limit.c). A handler reserves room
- * here before it proposes a command that adds a record.
+ * The limit on the total size of the service's records (record_limit.c). "Room" here is the space
+ * under that limit. A handler reserves it before it proposes a command that adds a record.
  */
 #ifndef MGMT_LEADER_RECORD_LIMIT_H
 #define MGMT_LEADER_RECORD_LIMIT_H
@@ -9,19 +9,20 @@
 
 struct mgmt;
 
-enum { ROOM_CONT_BYTES = 96, ROOM_SNAP_BYTES = 17 }; /* without names and properties */
+/* The size of a container's record and of a snapshot's, without names and properties. */
+enum { ROOM_CONT_BYTES = 96, ROOM_SNAP_BYTES = 17 };
 
 struct ms_room {
-	uint64_t epoch;       /* of the leadership that has counted */
+	uint64_t epoch;       /* mgmt->epoch of the leadership that has counted the records */
 	uint64_t counted_ns;  /* monotonic */
-	uint64_t bytes;       /* that count, and all that was admitted since */
+	uint64_t bytes;       /* their size then, plus all that was reserved since */
 	struct htable usages; /* the same for each pool and owner */
 };
 
 /*
  * Reserve room for a record, or return -DER_QUOTA_LIMIT. The repetition of a command that was
- * applied always passes. pool NULL: an administrator asks. cont_props: of the container whose owner
- * pays, or NULL.
+ * applied always passes. pool is NULL for an administrator's request. cont_props has the properties
+ * of the container whose owner is charged, or is NULL.
  */
 int ms_room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, const struct st_pool *pool,
 		 const struct blob *cont_props, uint64_t bytes);
@@ -37,8 +38,8 @@ uint64_t room_of_props(const struct blob *stored, Mgmt__Prop *const *props, size
 bool room_attrs_grow(const struct blob *stored, Mgmt__Attr *const *attrs, size_t nr);
 /* Return the percentage of the limit that is used. */
 uint32_t ms_room_used_pct(struct mgmt *mgmt);
-/* Return the percentage of its share that the pool uses, or with cont that container's owner. Call
- * ms_room_used_pct() first, which counts. */
+/* Return the percentage of its share of the limit that the pool uses. Unless cont is NULL, return
+ * that of the container's owner. Call ms_room_used_pct() first, which updates the count. */
 uint32_t ms_room_share_pct(struct mgmt *mgmt, const struct st_pool *pool,
 			   const struct st_cont *cont);
 void ms_room_forget(struct mgmt *mgmt);

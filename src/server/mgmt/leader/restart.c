@@ -1,10 +1,11 @@
 /*
  * Makes a rank resync if it restarts before anybody has marked it down. Its join calls this.
  *
- * Its storage may have been reverted to a moment after its last mark, which marks.c cannot detect.
- * So it resyncs before it serves redundant data, like a rank that was down, and other members
- * decide its undecided writes. Storage that was closed in order joins with a mark and needs no
- * resync, because the next run logs a higher mark before its first write.
+ * An engine reports a mark, which is an epoch above all that it has written. By that, marks.c
+ * detects reverted storage, but not a revert to a moment after the last mark. So the rank resyncs
+ * before it serves redundant data, like a rank that was down, and other members decide its
+ * undecided writes. Storage that was closed in order joins with a mark and needs no resync, because
+ * the next run logs a higher mark before its first write.
  *
  * A resync needs all ranks that the pool counts on. The join therefore waits until each of them has
  * been heard or marked down, and leaves out the pools that wait for a silent rank. When all ranks
@@ -86,7 +87,8 @@ ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	if (msg->storage == NULL || msg->storage->mark != 0 ||
 	    !state_rank_is_in(mgmt->st, rank->rank))
 		return 0;
-	b->heard_ns = now; /* it is waiting for others, and must not be marked down for that */
+	/* The rank is waiting for others, and must not be marked down for that. */
+	b->heard_ns = now;
 	if (!others_kept_running(mgmt, b))
 		return may_yet_hear_of_others(mgmt) ? -DER_AGAIN : 0;
 	ms_lack_describe(mgmt, b, cmd);

@@ -1,28 +1,29 @@
 /*
  * Takes a snapshot of a container.
  *
- * A snapshot is an epoch S at which the container can be read for ever with the same result. It is
- * taken in two steps before it is recorded:
+ * A snapshot is an epoch S at which the container can be read for ever with the same result. The
+ * leader takes it in three steps:
  *
- *	1. Every engine of the pool keeps the container's history from now on, durably, and tells
- *	   its clock. S is above all of them.
- *	2. Every engine refuses changes at or below S from now on, also those on their way, and has
- *	   everything at or below S decided; its clock goes above S.
- *	3. S is recorded. Engines learn of it at once, or with their next heartbeat.
+ * 1. Every engine of the pool durably holds the container's history from now on, and reports its
+ *    clock. The leader chooses an S above all those clocks.
+ * 2. Every engine refuses changes at or below S from now on, including those in flight. It gets
+ *    everything at or below S decided, and advances its clock beyond S.
+ * 3. The leader records S in the replicated state. Engines learn of the record at once, or with
+ *    their next heartbeat.
  *
- * So what is visible at S does not change after step 2, and nothing of it is lost from step 1 on. S
- * counts from its record on; if that fails the hold of step 1 is given up (server/engine/snap.c
- * says when, if nobody tells).
+ * So no history is lost after step 1, and what is visible at S does not change after step 2. The
+ * snapshot exists once it is recorded. If that fails, the hold of step 1 is released.
+ * server/engine/snap.c says when an engine releases a hold without being told.
  *
- * An engine is left out, and not even asked, when it cannot hold a lease any more. It changes
- * nothing without one, and gets its next lease together with the record: while the snapshot is
- * being taken engines that were left out get none, and none may join (ms_snap_blocks). All that is
- * known only to this leader; if another one takes over, the record is either in its log before it
- * grants anything, or it will never be.
+ * The leader does not ask an engine whose lease must have expired. Such an engine changes nothing
+ * without a lease, and gets its next lease together with the record. To ensure that, the leader
+ * grants it no lease during an attempt, and lets no engine of the pool join (ms_snap_blocks()).
+ * Only this leader knows of the attempt. If another one takes over, the record is either in its log
+ * before it grants a lease, or will never be.
  *
- * That holds from the beginning of an attempt to its failure or its record. Attempts could follow
- * each other for ever, the more so if they fail for want of the very engines that they keep out: so
- * when one was turned away, no attempt begins until it has had time to come again.
+ * An attempt keeps engines out until it has failed or S is recorded. A series of attempts could
+ * keep them out for ever, especially if the attempts fail because those engines are missing. So
+ * after an engine was refused, no attempt begins until that engine has had time to ask again.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -49,7 +50,8 @@ enum {
 	STEP_CALL_MS = 4000,
 	STEP_PAUSE_MS = 50,
 	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */
-	/* clocks drift; and its last epochs, which may be ahead, are to be below the snapshot's */
+	/* A rank that has been silent this long has no lease, even if clocks drift. The second term
+	 * keeps its last epochs, which may be ahead of the time, below the snapshot's epoch. */
 	LEASE_OVER_MS = MS_GONE_MS + HLC_AHEAD_MAX_NS / MS_NS,
 };
 
@@ -102,7 +104,7 @@ ms_cont_snaps_msg(struct arena *a, const struct st_cont *cont)
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-/* Can this rank still answer data requests? */
+/* Returns true if the rank has been silent for so long that it cannot have a lease. */
 static bool
 lease_over(struct mgmt *mgmt, uint32_t rank)
 {
@@ -114,8 +116,9 @@ lease_over(struct mgmt *mgmt, uint32_t rank)
 	return xs_now_fresh_ns(mgmt->xs) > since + LEASE_OVER_MS * MS_NS;
 }
 
-/* A step on all ranks that may have a lease. The others are left out, also if the lease ends during
- * the call. *ret_clock is raised to theirs. -DER_AGAIN: some rank did not do it. */
+/* Runs one step on all ranks that may have a lease. It marks the others as absent, and so a rank
+ * that fails and whose lease ends during the call. It raises *ret_clock to the highest clock in the
+ * answers, and returns -DER_AGAIN if any other rank has not done the step. */
 static int co_fn
 step_all(struct mgmt *mgmt, struct snap_op *op, uint32_t step, uint64_t epoch, uint64_t *ret_clock)
 {
@@ -181,7 +184,7 @@ same_ranks(struct mgmt *mgmt, const struct snap_op *op)
 	       memcmp(pool->ranks, op->ranks, op->rank_nr * sizeof(*op->ranks)) == 0;
 }
 
-/* Both steps, on all, with one identity. */
+/* Makes one attempt: runs steps 1 and 2 on all ranks, under a new random id. */
 static int co_fn
 attempt(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 {
@@ -212,7 +215,8 @@ any_attempting(struct mgmt *mgmt)
 	return false;
 }
 
-/* Is it the turn of engines that were turned away? */
+/* Returns true while no new attempt may begin, because refused engines need time to ask again. That
+ * time starts when the last running attempt has ended. */
 static bool
 letting_in(struct mgmt *mgmt)
 {
@@ -225,8 +229,9 @@ letting_in(struct mgmt *mgmt)
 	return mgmt->snap_turned_away || now < mgmt->snap_let_in_ns;
 }
 
-/* A new leader must wait out the lease of a rank that is down. If it asked that rank meanwhile, the
- * call would outlast the lease by up to STEP_CALL_MS. */
+/* Returns true if a rank of the pool is down and unknown to this leader, but may still have a
+ * lease. A new leader must wait for the end of that lease. If it asked the rank meanwhile, the call
+ * would outlast the lease by up to STEP_CALL_MS. */
 static bool
 awaits_lease_end(struct mgmt *mgmt, const struct snap_op *op)
 {

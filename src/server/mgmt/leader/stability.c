@@ -28,9 +28,13 @@
 enum {
 	FLAP_NR = 5,
 	SHORT_RUN_MS = 60000,
-	PROBATION_MS = 5000, /* besides twice the longest run */
+	/* A flapping rank counts as stable again after running this much longer than twice its
+	 * longest short run. */
+	PROBATION_MS = 5000,
 };
 
+/* Record a message of the rank. If it begins a new run, count the end of the last one as a
+ * failure. */
 static void
 run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 {
@@ -51,7 +55,8 @@ run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 	s->heard_ns = now_ns;
 }
 
-/* If many ranks are slow, the cause is their load or their common machine, and none is kept out. */
+/* Tell whether at most a third of the ranks are slow. If more are, the cause is their load or their
+ * common machine, and none is kept out. */
 static bool
 few_are_slow(const struct mgmt *mgmt)
 {

@@ -9,7 +9,7 @@
 #include "server/mgmt/quota/ledger.h"
 #include "server/mgmt/state/pools/census.h"
 
-enum { NAMED_MAX = 2048 }; /* of the fullest targets, in one reply */
+enum { NAMED_MAX = 2048 }; /* a reply names at most so many of the fullest targets */
 
 void
 ledger_fills_take(struct ledger *l, const struct state *st, const Quota__ReportReq *msg)
@@ -40,7 +40,8 @@ ledger_fills_take(struct ledger *l, const struct state *st, const Quota__ReportR
 	}
 }
 
-/* A target that has never reported stores nothing of the pool. */
+/* Return how full a target is, or FILL_UNKNOWN if it is not a member of the pool. A target that has
+ * never reported stores nothing of the pool, and gets the lowest value. */
 static uint32_t
 fill_of(const struct ledger_pool *p, const struct st_target *t)
 {

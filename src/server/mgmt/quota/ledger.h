@@ -1,6 +1,10 @@
 /*
- * The ledger: what the leader has heard of usage and allowances. It is never logged, and a new
- * leader starts with an empty one. Private to this folder; server/quota/README.md has the protocol.
+ * The ledger is the leader's table of usage and allowances. It is never logged, and a new leader
+ * starts with an empty one. Private to this folder; server/quota/README.md has the protocol.
+ *
+ * - An account is a container, or a project directory in one.
+ * - An allowance is the space and the number of files that a rank may use without asking.
+ * - A round is a period that ends when every live rank has reported its usage.
  */
 #ifndef MGMT_QUOTA_LEDGER_H
 #define MGMT_QUOTA_LEDGER_H
@@ -15,25 +19,27 @@ struct share {
 	uint32_t rank;
 	uint32_t full_list_nr; /* the rank's full_list_nr when it last reported this account */
 	uint64_t scm_bytes, nvme_bytes, entries;
-	bool uncounted;
+	bool uncounted;               /* its count of entries is incomplete */
 	uint64_t held[QUOTA_UNIT_NR]; /* an upper bound on its unspent allowance */
 };
 
-/* The sums to which a limit applies. */
+/* The sums to which one limit applies. Each array has an element for bytes and one for files. */
 struct tally {
 	uint64_t limit[QUOTA_UNIT_NR]; /* 0: none */
-	uint64_t used[QUOTA_UNIT_NR];  /* files in ENTRY_UNIT */
+	uint64_t used[QUOTA_UNIT_NR];  /* files are counted in ENTRY_UNIT */
+	/* The allowances, and what was spent but may not be in `used` yet. */
 	uint64_t
 	    reserved[QUOTA_UNIT_NR]; /* allowances, and what was spent but may not be in used */
-	uint64_t holder_nr;          /* shares with an allowance */
-	uint64_t least_over[QUOTA_UNIT_NR]; /* the least used since the limit was reached */
-	uint64_t unmet_ns[QUOTA_UNIT_NR];   /* when a need was last beyond the limit, or 0 */
+	uint64_t holder_nr;          /* the shares that have an allowance */
+	uint64_t least_over[QUOTA_UNIT_NR]; /* the lowest `used` since the limit was reached */
+	uint64_t unmet_ns[QUOTA_UNIT_NR];   /* when a request last exceeded the limit, or 0 */
+	/* The last round in which a request had to wait for other ranks' allowances. */
 	uint64_t
 	    starved_round; /* the last round in which a need had to wait for others' allowances */
 };
 
-/* An account's own tally, that of the user for whom it counts, and for a container that of its
- * group. */
+/* An account counts in up to three tallies: its own, its user's, and for a container its
+ * group's. */
 enum { TALLY_NR = 3 };
 
 struct account {
@@ -43,20 +49,21 @@ struct account {
 	struct share *shares; /* by rank */
 	uint32_t share_nr, share_cap;
 	uint64_t scm_bytes;
-	uint32_t uncounted_nr;
-	bool posix;       /* known if the pool has limits */
-	bool has_dropped; /* a rank has left with data of it, so the sums may lack some */
+	uint32_t uncounted_nr; /* the shares with `uncounted` */
+	bool posix;            /* a POSIX container; known only if the pool has limits */
+	bool has_dropped; /* a rank has left with some of its data, so the sums may be too low */
 	struct tally own;
-	struct tally *tallies[TALLY_NR]; /* NULL: that one has no limit */
-	/* Spent during the present round, and before it. */
+	struct tally *tallies[TALLY_NR]; /* an element is NULL if that tally has no limit */
+	/* What was spent in the present round, and what was spent before it and is not measured
+	 * yet. */
 	uint64_t spent[QUOTA_UNIT_NR], settling[QUOTA_UNIT_NR];
-	struct list spending; /* of the ledger, while those are not zero */
-	/* The sum of the shares. It is own.used, unless that unit is capped (struct ledger_pool).
-	 */
+	struct list spending; /* in ledger.spending, while those are not zero */
+	/* `measured` is the sum of the shares. own.used equals it, unless that unit is capped (see
+	 * struct ledger_pool). */
 	uint64_t measured[QUOTA_UNIT_NR], cap[QUOTA_UNIT_NR];
 	bool capped[QUOTA_UNIT_NR];
-	/* The figures are complete after this round, including what was written before the limit
-	 * applied. 0: there is no limit. */
+	/* The round after which the figures include all that was written before the limit was set.
+	 * 0: there is no limit. */
 	uint64_t limited_round[QUOTA_UNIT_NR];
 };
 
@@ -65,9 +72,9 @@ struct ledger_pool {
 	struct list accounts;
 	struct htable owners;
 	uint64_t limits_version; /* the version of the limits in the tallies */
-	uint64_t ready_round;    /* no allowance is granted before this one has ended */
+	uint64_t ready_round;    /* no allowance is granted until this round has ended */
 	uint32_t map_version, layout_version;
-	uint32_t last_out_seq; /* of its targets in that map */
+	uint32_t last_out_seq; /* the latest out_seq among the targets of that map */
 	/*
 	 * After a change of the map, targets may store shards that the layout has elsewhere. Until
 	 * they have deleted those, usage under a limit is capped: it grows only by what is spent.
@@ -76,13 +83,13 @@ struct ledger_pool {
 	/* A rebuild has replaced a failed target in some batches. That target counts in full until
 	 * the last batch. */
 	bool partly_rebuilt;
-	/* Other targets still count the entries that a resyncing one has missed. */
+	/* A target is resyncing, so others still count the entries that it has missed. */
 	bool resyncs;
-	uint64_t uncap_round; /* not 0: the cap ends with this one */
+	uint64_t uncap_round; /* not 0: the cap ends with this round */
 	/* Not 0: shards have changed owners, and until this time some engines may not know that.
 	 * The reported figures are ignored meanwhile, and nobody is refused. */
 	uint64_t unsure_until_ns;
-	uint64_t sure_round; /* not 0: that state ends earlier, with this round */
+	uint64_t sure_round; /* not 0: that uncertainty ends early, with this round */
 	/* Ranks that are absent or resyncing. Their shares do not shrink: what they lack will
 	 * return.
 	 */
@@ -94,13 +101,13 @@ struct ledger_pool {
 struct ledger_rank {
 	uint32_t rank;
 	uint64_t incarnation, seq; /* of its last report */
-	uint64_t round;            /* in which it has reported last */
+	uint64_t round;            /* the last round in which it has reported */
 	uint32_t full_list_nr;     /* how many full lists of its accounts it has begun to send */
 	bool listing;              /* the last full list has not ended */
-	bool figures_kept;         /* a share is larger than it has reported */
-	bool may_hold;             /* it has reported since its allowances were taken back */
-	bool known;                /* a full list has ended, and is still valid */
-	bool was_known;            /* one has ended at some time */
+	bool figures_kept;         /* one of its shares is kept larger than it has reported */
+	bool may_hold;  /* it may hold allowances: it has reported since they were taken back */
+	bool known;     /* a full list has ended, and is still valid */
+	bool was_known; /* some full list has ended, even if it is invalid now */
 };
 
 struct ledger {
@@ -112,13 +119,13 @@ struct ledger {
 	struct ledger_rank *ranks;
 	uint32_t rank_nr, rank_cap;
 	struct list spending;
-	bool any_capped; /* of the pools */
+	bool any_capped; /* some pool is capped */
 	/* rounds.c */
 	uint64_t round, ended_round;
 	uint64_t began_ns, ended_ns;
 	uint32_t waits_at; /* the ranks of the state before this index have reported */
 	bool hurried;      /* the ranks were asked to report at once in this round */
-	bool was_hurried;  /* the same, for the round that has ended last */
+	bool was_hurried;  /* `hurried` of the round that ended last */
 };
 
 /* --- ledger.c --- */
@@ -135,7 +142,7 @@ const struct tally *ledger_owner(struct ledger *l, const struct st_pool *pool, u
 int ledger_share(struct ledger *l, const struct state *st, const struct quota_key *key,
 		 uint32_t rank, struct account **ret_account, struct share **ret_share);
 void ledger_share_set(struct account *a, struct share *share, const struct share *to);
-/* Remove the share if it has nothing, and then the account. */
+/* Remove the share if it is empty, and then the account if that is empty too. */
 void ledger_share_put(struct ledger *l, struct account *a, struct share *share);
 /* Remove the shares that the rank has not named in its last list. */
 void ledger_sweep(struct ledger *l, struct ledger_rank *rank);

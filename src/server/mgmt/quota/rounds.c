@@ -44,8 +44,9 @@ round_check(struct mgmt *mgmt, struct ledger *l)
 		l->waits_at++;
 	if (l->waits_at < st->rank_nr && now_ns - l->began_ns < ROUND_MAX_MS * MS_NS)
 		return;
-	/* Writers would wait for ever for the room that a rank without a lease has reserved. If it
-	 * has missed the previous round too, the other ranks have measured what it wrote. */
+	/* Writers would wait for ever for the part of a quota that a rank without a lease has
+	 * reserved. If it has missed the previous round too, the other ranks have measured what it
+	 * wrote. */
 	for (struct ledger_rank *r = l->ranks; r < l->ranks + l->rank_nr; r++)
 		if (r->may_hold && r->round + 1 < l->round && ms_rank_gone(mgmt, r->rank))
 			ledger_take_back(l, r);

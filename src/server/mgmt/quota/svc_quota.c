@@ -164,7 +164,8 @@ former_users_remove(struct mgmt *mgmt, struct ms_req *req)
 	(void)ms_commit(mgmt, &cmd, NULL);
 }
 
-/* Find the user's project, and note that a client may now use its number. */
+/* Find the user's project, and note that a client may now use its number. Returns false if there is
+ * no such project, or clients are no longer given its number. */
 static bool
 user_project_tell(struct mgmt *mgmt, struct st_cont *cont, const char *user, uint32_t *ret_project)
 {

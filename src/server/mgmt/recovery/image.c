@@ -28,7 +28,8 @@ enum { SEALED_VERSION = 1, SEALED_HEAD_BYTES = 24, IO_BYTES = 1 << 20, FETCH_TRI
 
 /* --- images --- */
 
-/* A recovery closes all handles, so nothing about clients is kept. */
+/* Returns true for the kinds of records that describe clients, which an image omits. A recovery
+ * closes all handles, so nothing about clients is kept. */
 static bool
 is_of_clients(uint8_t kind)
 {

@@ -41,7 +41,7 @@ image_is_newer(const Rec__Image *a, const Rec__Image *b)
 /* Make an image of the state. Results with an arena parameter live in that arena. */
 int image_make(struct arena *a, const struct state *st, uint64_t term, uint64_t index,
 	       Rec__Image **ret_image);
-/* The same, sealed. It has read the state before it yields. */
+/* Like image_make(), but return the image sealed. It reads the whole state before it yields. */
 int co_fn image_seal(const struct state *st, uint64_t term, uint64_t index,
 		     struct blob *ret_sealed);
 /* Restore a new state from an image. */
@@ -51,8 +51,9 @@ int seal(const ProtobufCMessage *msg, struct blob *ret_sealed);
 /* Return the length of the sealed message that begins with this block, or 0 if none does. */
 uint64_t sealed_len(const void *block);
 /*
- * Verify and unpack a sealed message. -DER_DF_INVAL: it is something else; -DER_DF_INCOMPT: of a
- * later release; -DER_CSUM: it is damaged or cut short. ret_msg points to a pointer to a message.
+ * Verify and unpack a sealed message. -DER_DF_INVAL: the bytes are no sealed message;
+ * -DER_DF_INCOMPT: a later release wrote it; -DER_CSUM: it is damaged or cut short. ret_msg points
+ * to a pointer to a message.
  */
 int unseal(struct arena *a, const void *buf, size_t len, const ProtobufCMessageDescriptor *desc,
 	   void *ret_msg);
@@ -77,7 +78,8 @@ int co_fn image_fetch(bool fresh,
  * empty. */
 int co_fn replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
 		       uint64_t *ret_raft_id);
-/* Replace the replica by the only one of a new service, for this rank of the image. */
+/* Replace the stored replica by the only replica of a new service, which has the image's state and
+ * runs on this rank. */
 [[nodiscard]] int co_fn replica_write(struct xs *xs, struct dev_dir *dir, const Rec__Image *image,
 				      const struct st_rank *rank);
 /* Delete the replica if it is of an earlier generation. -DER_NONEXIST: there is no such one. */

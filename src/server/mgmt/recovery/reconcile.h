@@ -1,4 +1,7 @@
-/* Turns a stored state into that of a recovered service. Nothing here does I/O. */
+/*
+ * Updates a stored state of the management service during a recovery, so that it agrees with what
+ * the engines have stored since (README.md). Nothing here does I/O.
+ */
 #ifndef MGMT_RECOVERY_RECONCILE_H
 #define MGMT_RECOVERY_RECONCILE_H
 
@@ -26,15 +29,16 @@ void reconcile_compare(const struct state *source, const struct state *st,
  * otherwise need it for a resync. now_ns is the wall clock. */
 void reconcile_down(struct state *st, const struct st_rank *rank, uint64_t now_ns);
 
-/* Tell whether a rank's storage shows a state of the service that this state cannot account for.
- * The storage has that recorded mark, and knows those marks of others, which may be NULL. */
+/* Tell whether a rank's storage has seen a later state of the service than `st`. `recorded` is the
+ * rank's highest mark that it knows the service to have logged. `heard` has the marks that it knows
+ * of other ranks, and may be NULL. ../README.md, "Reverted storage", explains marks. */
 bool reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t recorded,
 			const Mgmt__StorageMarks *heard);
 
 struct new_generation {
 	uint64_t generation;
-	uint64_t known_version; /* the highest that any engine has shown */
-	uint32_t rank;          /* of the only replica */
+	uint64_t known_version; /* the highest system version that any engine has shown */
+	uint32_t rank;          /* the rank of the only replica */
 	uint64_t raft_id;
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool maps_unconfirmed; /* no engine has confirmed the maps, so rebuilds are stopped */

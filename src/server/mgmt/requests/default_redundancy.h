@@ -27,13 +27,15 @@ const char *service_limit_text(const struct state *st, struct arena *a, uint32_t
  * for it, lower it, provided that it is a default or that system_narrows(). */
 int cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
 		       const Mgmt__ContCreateReq *msg, struct blob *props);
-/* Tell a target whether a container accepts an object of some tolerance. */
+/* Answer a target's question whether a container accepts an object that tolerates a given number of
+ * failures. */
 int co_fn svc_cont_admit(struct mgmt *mgmt, struct ms_req *req);
 /* Return a sentence that names the containers without redundancy, unless the administrator has
  * declined that for the pool. Otherwise, or without memory, return "". */
 const char *pool_unprotected_text(const struct state *st, struct arena *a,
 				  const struct st_pool *pool);
-/* Tell whether the system replaces redundancy that a pool cannot have, instead of refusing it. */
+/* Tell whether the system lowers a redundancy that a pool has too few fault domains for, instead of
+ * refusing it (NARROW_CLASSES_ATTR). */
 bool system_narrows(const struct state *st);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * Predicts that a drain fails for a class, for svc_targets.c. A drain never takes a member from a
- * group, so every object needs as many fault domains afterwards as its groups have members. Only
- * the engines know which classes are stored.
+ * Predicts whether a drain would fail because of an object class, for svc_targets.c. A drain never
+ * takes a member from a group, so every object needs as many fault domains afterwards as its groups
+ * have members. Only the engines know which classes are stored, so this file asks them.
  */
 #include "server/mgmt/requests/drain_classes.h"
 

@@ -2,7 +2,7 @@
  * Handles the racks of pools. A new pool places by racks if its ranks are in several. When a pool
  * is created or queried, this file works out whether its default classes and the service would
  * survive the loss of a rack. At an engine's request, it also flags a container that is about to
- * get an object which would not (state/state_racks.h).
+ * get an object which would not survive that (state/pools/state_racks.h).
  */
 #include "server/mgmt/requests/racks.h"
 
@@ -84,7 +84,7 @@ is_silent(struct mgmt *mgmt, uint32_t rank)
 	return state_rank(mgmt->st, rank)->state != SYS_ST_JOINED || ms_rank_gone(mgmt, rank);
 }
 
-/* The groups of a PARTIAL target lack members, whatever its state. */
+/* Tell whether the target's groups lack a member. Those of a PARTIAL target always do. */
 static bool
 is_absent(const void *mgmt, const struct st_target *t)
 {

@@ -48,7 +48,8 @@ ms_join_body(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank,
 	return 0;
 }
 
-/* A rank listens on the port of its address, and on one further port for each target. */
+/* Returns true if two ranks would need the same port of one host. A rank listens on the port of its
+ * address, and on one further port for each target. */
 static bool
 ports_overlap(const struct st_rank *a, const struct st_rank *b)
 {

@@ -1,16 +1,21 @@
-/* The handlers of this folder, and what they share. */
+/*
+ * The handlers of the management service's requests, and their helpers. Each svc_*() function
+ * serves one OPC_MS_* request on the leader (README.md).
+ */
 #ifndef MGMT_REQUESTS_H
 #define MGMT_REQUESTS_H
 
 #include "server/mgmt/clients/clients.h"
 
 /* --- admit.c ---------------------------------------------------------------------------------- */
-/* May the sender make this request at all? -DER_NO_PERM, -DER_NO_HDL. */
+/* Check that the sender may make this request at all. -DER_NO_PERM, -DER_NO_HDL. */
 int ms_admit(struct mgmt *mgmt, struct ms_req *req, const struct rpc_in *in);
 
 /* --- svc_upgrade.c ---------------------------------------------------------------------------- */
+/* Record the release and the features that a rank has stated. */
 void ms_release_heard(struct beat *b, const Mgmt__Release *release);
-/* -DER_NOTSUPPORTED, and a line in the log, if the program lacks a feature that is enabled. */
+/* Check that a joining engine has all enabled features. If not, log a line and return
+ * -DER_NOTSUPPORTED. */
 int ms_release_check_engine(const struct mgmt *mgmt, const Mgmt__JoinReq *msg);
 /* The same for a client or its agent. The caller must propose its command without yielding. */
 int ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool,
@@ -20,20 +25,25 @@ int co_fn svc_upgrade(struct mgmt *mgmt, struct ms_req *req);
 /* --- encryption.c ----------------------------------------------------------------------------- */
 void ms_encryption_heard(struct beat *b, const Mgmt__Encryption *msg);
 Mgmt__Encryption *ms_encryption_msg(const struct beat *b, struct arena *a); /* NULL: not known */
-/* May this new storage join? -DER_NO_CERT: not without a key. */
+/* Check that a rank with new storage may join. -DER_NO_CERT: it may not without an encryption
+ * key. */
 int ms_encryption_check_newcomer(struct mgmt *mgmt, const Mgmt__JoinReq *msg);
-/* May a container demand encryption? -DER_NOTSUPPORTED: a rank is not known to encrypt. */
+/* Check that a container may demand encryption. -DER_NOTSUPPORTED: some rank is not known to
+ * encrypt. */
 int ms_encryption_check_ranks(struct mgmt *mgmt);
 
 /* --- readdress.c ------------------------------------------------------------------------------ */
-/* The join request as it is to be committed. rank: the one that joins, or NULL for a new one. */
+/* Make the body of a join request as it is to be committed. `rank` is the one that joins, or NULL
+ * for a new one. */
 int ms_join_body(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank,
 		 ProtobufCBinaryData *ret_body);
-/* Would requests for another rank arrive at this one? */
+/* Tell whether this rank has ports that the pool maps still give to another rank, whose requests it
+ * would get. */
 bool ms_address_taken(const struct mgmt *mgmt, const struct st_rank *rank);
 
 /* --- messages made from the state ------------------------------------------------------------- */
-/* Describe so many of the pool's ranks and targets. *ret_counts NULL: the ranks are equal. */
+/* Describe how target_nr targets are divided among rank_nr ranks of the pool. *ret_counts is NULL
+ * if all ranks have the same number. */
 int ms_target_counts(struct arena *a, const struct st_pool *pool, uint32_t rank_nr,
 		     uint32_t target_nr, Mgmt__TargetCounts **ret_counts);
 
@@ -41,11 +51,11 @@ int ms_target_counts(struct arena *a, const struct st_pool *pool, uint32_t rank_
 int co_fn ms_pool_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid,
 			Mgmt__PoolQueryRep *rep);
 
-/* All properties of a pool, or of a container (cont != NULL), those made up on the spot included.
- */
+/* List all properties of a pool, or of a container if cont is not NULL. That includes the computed
+ * ones, which are not stored. */
 int ms_props_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *cont,
 		 Mgmt__Prop ***ret_props, size_t *ret_nr);
-/* Of a container: take out what somebody with these rights may not see. */
+/* Remove those properties of a container that a user with these rights may not see. */
 void ms_props_hide(uint64_t rights, Mgmt__Prop **props, size_t *nr);
 /* Answer with the attributes that the request (an AttrReq) names, or with all names. */
 int svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only);
@@ -101,7 +111,7 @@ int co_fn svc_loss_reset(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_loss_parted(struct mgmt *mgmt, struct ms_req *req);
 
 /* --- svc_cont.c ------------------------------------------------------------------------------- */
-/* Returns whether the user could have had a pool handle that is not read-only. */
+/* Tell whether a pool handle is read-only although its user could have opened it for writing. */
 bool ms_read_only_by_choice(const struct st_handle *pool_handle);
 /* Commits a command that answers with the uuid of a container. */
 [[nodiscard]] int co_fn ms_commit_for_cont(struct mgmt *mgmt, const Ms__Cmd *cmd, uuid_t ret_cont);

@@ -43,7 +43,8 @@ confirm_locked(struct mgmt *mgmt, const Mgmt__AbsenceConfirmReq *msg)
 		return -DER_NONEXIST;
 	if (pool->map_version != msg->map_version)
 		return -DER_STALE;
-	/* What the log says about this map version stays true, whoever leads now. */
+	/* Enough is confirmed already. What the log says about this map version stays true, whoever
+	 * leads now. */
 	if (msg->epoch == 0 && msg->tolerated > state_unconfirmed(pool))
 		return 0;
 	if (another_is_going(mgmt, pool))

@@ -193,8 +193,9 @@ clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 	    "'dfuse --replace'; or close their handles with 'dmg pool evict'");
 }
 
-/* Release 9 has kept containers open that may have lost writes (apply/apply_marks.c). A
- * conversion leaves them so. */
+/* Refuses the upgrade in `rep`, and returns true, if a container may have older data. Release 9 has
+ * kept containers open that may have lost writes (apply/apply_marks.c). A conversion leaves them
+ * so. */
 static bool
 older_data_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 {

@@ -6,8 +6,8 @@
 #include "proto/snap_schedule.h"
 #include "server/mgmt/state/state.h"
 
-/* Return the shortest unit of a schedule, which must not be 0. One snapshot is due in each such
- * period. */
+/* Return the shortest unit of a schedule. One snapshot is due in each period of that unit.
+ * `schedule` must not be 0. */
 uint32_t schedule_unit(uint64_t schedule);
 /* Return when the period that contains time_s has begun, and when the next one begins. */
 uint64_t period_begin_s(uint32_t unit, uint64_t time_s);

@@ -65,7 +65,7 @@ id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req)
 	return use.chunk_max;
 }
 
-/* Return the next id after a loss, and give the ones before it to programs. */
+/* Return the first id to allocate after a loss, and assign the skipped ids to programs. */
 static uint64_t
 leap(struct arena *a, const struct st_cont *cont, Mgmt__IdUse *use)
 {

@@ -12,10 +12,12 @@
 Mgmt__IdUse *id_use_unpack(struct arena *a, const struct st_cont *cont);
 /* Record a request that is about to get the next ids, and return IdUse.chunk_max. */
 uint64_t id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req);
-/* Return the record for a loss, and the first id that is newer. It gives programs all unused ids
- * except a narrow range, from which later allocations come. */
+/* Return the container's record of ids as it is to be stored with a loss, and in *ret_next the
+ * first id that counts as allocated after that loss. The record assigns all unused ids to programs,
+ * except for a narrow range from which later allocations come. */
 Mgmt__IdUse *id_use_concede(struct arena *a, struct st_cont *cont, uint64_t *ret_next);
-/* Advance to that range, before an allocation in a container that has had a loss. */
+/* Advance the container's next id to that range, before an allocation in a container that has had a
+ * loss. */
 void id_use_leap(struct st_cont *cont);
 /* Record that files may have been created of which the state knows nothing. */
 void id_use_set_unknown(struct st_cont *cont);

@@ -1,4 +1,7 @@
-/* A replica that lacks the memory for a committed command ends, because it would differ. */
+/*
+ * Allocations for applying a committed command. If one fails, the process aborts, because this
+ * replica's state would otherwise differ from the others'.
+ */
 #ifndef MGMT_STATE_MUST_H
 #define MGMT_STATE_MUST_H
 

@@ -1,4 +1,8 @@
-/* What the planner asks about the frozen rules of releases before 10.0.0 (apply/old_rules.h). */
+/*
+ * A log that a release before 10.0.0 wrote must replay by that release's rules (apply/old_rules.h).
+ * Most of those rules wrap a whole command. These are the ones that act in the middle of one, so
+ * the code that plans rebuilds has to ask for them.
+ */
 #ifndef MGMT_STATE_OLD_HOOKS_H
 #define MGMT_STATE_OLD_HOOKS_H
 
@@ -8,7 +12,8 @@ struct goal_scope;
 struct loss_question;
 struct target_set;
 
-/* Tell whether the seats stay as they are, because the pool has yet to be upgraded. */
+/* Tell whether a pool must keep its placement, because it has yet to be upgraded. Its seats
+ * (cluster/map/seat.h) then do not change. */
 bool old_placement_is_kept(const struct st_pool *pool);
 
 /*
@@ -38,7 +43,7 @@ bool old_system_rule(const struct state *st, enum old_system_rule rule);
 bool old_pool_rule(const struct st_pool *pool, enum old_pool_rule rule);
 /* Tell whether these features are from before the bit that ended a rule. */
 bool old_lacks(uint64_t features, unsigned bit);
-/* A test of targets: absent, or of this rank, which may be NULL. */
+/* A callback that selects the targets which are absent or belong to *rank. rank may be NULL. */
 bool old_is_absent_or_of(const void *rank, const struct st_target *t);
 
 /* These hooks act within a command, where a wrapper cannot reach. In a running system they return

@@ -1,4 +1,7 @@
-/* The rights that the ACLs give to handles. Like state.h, all of this is pure. */
+/*
+ * Computes the rights that the ACLs give to pool and container handles. Like those of state.h,
+ * these functions read no clock and do no I/O.
+ */
 #ifndef MGMT_STATE_RIGHTS_H
 #define MGMT_STATE_RIGHTS_H
 
@@ -17,7 +20,8 @@ int access_open_rights(const struct st_cont *cont, struct access_who who, uint64
 bool access_may_list(const struct st_pool *pool, const Mgmt__Credential *cred);
 /* Tell whether the user has the permission d on the container or on its pool. */
 bool access_may_delete(const struct st_cont *cont, struct access_who who);
-/* The same for the user of a container handle. Whatever destroys other users' work needs that. */
+/* Tell the same for the user of a container handle. Any operation that destroys other users' work
+ * needs that permission. */
 bool access_may_destroy(const struct st_handle *cont_handle);
 /* Lower a handle's rights to what the ACL grants now. Returns false if the handle must be closed,
  * because the ACL refuses it or no longer lets it read or write a container's data. */

@@ -21,7 +21,7 @@ struct st_fence {
 	uuid_t pool, cont;
 	bool ended;
 	uint64_t ended_ms;
-	uint64_t fenced_at; /* sys_version; 0: nobody has wanted what the session held */
+	uint64_t fenced_at; /* the sys_version of the fence; 0: it has not been fenced */
 	bool confirmed;     /* no engine executes an update of the session any more */
 	uint64_t wanted_ns; /* when the leader last chose it for a fence; not stored */
 };
@@ -48,8 +48,9 @@ int state_fence_add(struct state *st, const struct st_fence *fence);
 int state_lapsed_add(struct state *st, const struct st_lapsed *lapsed);
 /* Record the end of a fenced session. state_handle_free() calls it. */
 void state_fence_note_end(struct state *st, const struct st_handle *session);
-/* Give a new map to the rank's pools in which a session may have delayed changes. Holders can then
- * claim by a map that the rank's former run has never had. */
+/* Call this when a rank restarts. It raises the map version of those of its pools in which a
+ * session may have delayed changes. The sessions can then reclaim their delegations under a map
+ * version that the rank has not seen before its restart. */
 void state_fence_note_restart(struct state *st, uint32_t rank);
 void state_lapsed_drop(struct state *st, bool (*match)(const struct st_lapsed *l, const void *arg),
 		       const void *arg);

@@ -1,9 +1,11 @@
 /*
- * The conditions of the changes in a transaction. They take the place of reads: every member checks
- * them as it prepares, so the transaction needs no round of validation.
+ * Checks the conditions that a change in a transaction can have: the generation of its directory's
+ * layout, and the inode that its entry had or the absence of that entry. They take the place of
+ * reads. Every member checks them as it prepares, so the transaction needs no round of validation.
  *
- * The fence decides all earlier changes of the key, and keeps out late ones. If a later change is
- * committed already, VOS refuses to prepare. The latest state is therefore the one at the epoch.
+ * The check first fences the key. A fence decides all earlier changes of the key, and makes the
+ * target refuse those that arrive late. If a later change is committed already, VOS refuses to
+ * prepare. The latest state is therefore the one at the transaction's epoch.
  */
 #define LOG_FACILITY "object"
 
@@ -13,7 +15,11 @@
 #include "server/object/directory/directory.h"
 #include "store/vos/usage/vos_usage.h"
 
-/* The prepared transaction follows in the log whatever this sees, so it waits for no flush. */
+/* Return -DER_MISMATCH unless the entry is as the client has seen it. An empty head->seen means
+ * that the entry must not exist.
+ *
+ * This waits for no flush of the log, because the prepared transaction follows in the log whatever
+ * is read here. */
 static int co_fn
 entry_compare(struct cont_shard *cont, const struct obj_head *head, const daos_key_t *dkey)
 {
@@ -47,7 +53,8 @@ conditions_check(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 	rc = dtx_is_whole(svc->dtx, cont->pool) ? 0 : dtx_know(svc->dtx, cont);
 	if (rc != 0)
 		return rc;
-	/* A resyncing member cannot tell, and nothing commits without an up-to-date one. */
+	/* A member that is resyncing cannot tell whether the conditions hold. It need not, because
+	 * nothing commits without an up-to-date member. */
 	current = !dtx_redundant(head.oid) || dtx_is_current(svc->dtx, cont, head.oid, shard);
 	rc = (current ? obj_dir_change_check : obj_dir_fence)(svc, cont, &head, head.epoch);
 	if (rc == 0 && current)
@@ -58,7 +65,8 @@ conditions_check(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 	return rc == 0 && current ? entry_compare(cont, &head, dkey) : rc;
 }
 
-/* The transaction's own commit makes its conditions false. VOS then refuses to prepare it again. */
+/* A repeated request may find the conditions false because of the transaction's own commit. That is
+ * not reported as a mismatch. VOS then refuses to prepare the transaction again. */
 int co_fn
 obj_dir_conditions(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *tx,
 		   const struct obj_head *change, uint32_t shard, const daos_key_t *dkey)

@@ -1,6 +1,11 @@
 /*
- * What a target does for the directories of libdfs: see README.md. Unless a comment says otherwise,
- * these functions do nothing for a request without a struct dir_view.
+ * What a target does for the directories of libdfs (README.md). A directory widens when it moves to
+ * more redundancy groups, which gives its layout a new generation. Each group stores that
+ * generation and the directory's time in a header object. A request states the generation that it
+ * assumes in a struct dir_view.
+ *
+ * Unless a comment says otherwise, these functions do nothing for a request without a struct
+ * dir_view.
  */
 #ifndef SERVER_OBJ_DIRECTORY_H
 #define SERVER_OBJ_DIRECTORY_H
@@ -8,7 +13,7 @@
 #include "base/hash.h"
 #include "server/object/obj_internal.h"
 
-/* Names the directory's object, and its header, in struct obj_dirs. It is never 0. */
+/* Return the key of a directory in struct obj_dirs. Its header has the same one. It is never 0. */
 static inline uint64_t
 obj_dir_key(const struct cont_shard *cont, daos_obj_id_t oid)
 {
@@ -29,16 +34,19 @@ obj_dir_group(daos_obj_id_t oid, uint32_t shard)
 /* Check the directory's layout after a read. -DER_MISMATCH: the request assumes another one. */
 int co_fn obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			     const struct obj_head *head);
-/* The same after a fetch, if that needs it. It also adds the advice to the reply. */
+/* Do the same check after a fetch, if the fetch needs it. Also add the enum dir_advice to the
+ * reply. */
 int co_fn obj_dir_fetched(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			  const struct obj_rw *m, struct obj_rw_rep *rep);
 /* Record a read timestamp, so that the layout cannot change at or below the epoch. */
 int co_fn obj_dir_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 			uint64_t epoch);
-/* obj_dir_fence(), and then -DER_MISMATCH as above. */
+/* Call obj_dir_fence(), and then check the layout. -DER_MISMATCH: the request assumes another
+ * one. */
 int co_fn obj_dir_change_check(struct obj_svc *svc, struct cont_shard *cont,
 			       const struct obj_head *head, uint64_t epoch);
-/* The same for an update outside transactions, if it inserts a name, with -DER_NONEXIST. */
+/* Do the same for an update outside transactions, if it inserts a name. Another layout gives
+ * -DER_NONEXIST here. */
 int co_fn obj_dir_insert_check(struct obj_svc *svc, struct cont_shard *cont,
 			       const struct obj_head *head, uint64_t epoch);
 /* Return -DER_MISMATCH if the request's directory has widened. It waits for a prepared widening. */
@@ -49,7 +57,8 @@ int co_fn obj_dir_is_narrow(struct obj_svc *svc, struct cont_shard *cont,
 int co_fn obj_dir_layout_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 			       const struct obj_head *request, const struct obj_rw *m);
 
-/* Pause the changes of others for a request of a widening. -DER_BUSY: another widening does. */
+/* For a request that is part of a widening: pause all other changes of the directory. -DER_BUSY:
+ * another widening has paused them. */
 int obj_dir_pause(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head);
 /* Admit a change of a directory. -DER_AGAIN: changes are paused while it widens. */
 int co_fn obj_dir_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head);
@@ -72,21 +81,24 @@ struct dir_time {
 	struct vos_io io;
 };
 
-/* Does a change with this head store the time of the note? */
+/* Tell whether a change with this head must also store the note's time as the directory's time. */
 bool obj_dir_stores_time(const struct obj_head *change, const struct deleg_note *note);
-/* Make the operation that stores the time in the header beside a shard of a directory. */
+/* Make the operation that stores a directory's time in the header that belongs to this shard. */
 int co_fn obj_dir_time_op(struct vos_cont *vos, const struct vos_oid *dir, uint64_t ns,
 			  struct dir_time *t, struct vos_op *ret_op);
-/* dtx_keep() of any operation, with the time if its request stores one. */
+/* Prepare any operation with dtx_keep(), together with the directory's time if the request stores
+ * one. */
 int co_fn obj_keep(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 		   uint32_t map_ver, uint32_t parts, struct vos_op *op, uint64_t *ret_clock);
-/* vos_apply() of the operation and the request's time. It frees op.up in any case. */
+/* Apply an operation with vos_apply(), together with the directory's time. It frees op.up in any
+ * case. */
 int co_fn obj_dir_apply(struct vos_cont *vos, const struct obj_head *head, uint64_t epoch,
 			struct vos_op op, const struct vos_order *order);
 
 /* --- precedence.c --- */
 
-/* Reserve the dkey for the transaction whose read has waits_since_ns. */
+/* Reserve the dkey for the reading transaction, if its head has waits_since_ns. Younger
+ * transactions and single updates then cannot change it (README.md, "Precedence"). */
 void obj_precedence_reserve(struct obj_svc *svc, const struct cont_shard *cont,
 			    const struct obj_head *head, const daos_key_t *dkey);
 /* Check that a request may change the dkey, which may be NULL. -DER_AGAIN: it is reserved. */

@@ -1,4 +1,10 @@
-/* Refusing the requests that assume an outdated layout, and pausing changes for a widening. */
+/*
+ * Refuses the requests that assume an outdated layout of their directory. The layout has a
+ * generation, which rises when the directory widens to more groups (README.md).
+ *
+ * While one client, the widener, widens a directory, this file also pauses the changes of other
+ * clients.
+ */
 #define LOG_FACILITY "object"
 
 #include <endian.h>
@@ -9,13 +15,17 @@
 #include "server/object/directory/directory.h"
 
 enum {
-	PAUSE_MS = 1000,  /* after the last request of a widener */
-	RETRY_MS = 30000, /* so failing widenings take a thirtieth of the time at most */
+	/* A pause lasts this long after the widener's last request. */
+	PAUSE_MS = 1000,
+	/* For this long after a pause, no client is advised to widen the directory. Widenings that
+	 * fail thus take at most a thirtieth of the time. */
+	RETRY_MS = 30000,
 };
 
 /* --- the generation --- */
 
-/* A directory that was created with several groups never widens. */
+/* Return whether the request names a generation that has to be checked. A directory that was
+ * created with several groups never widens, so it needs no check. */
 static bool
 has_layout(const struct obj_head *head)
 {
@@ -29,7 +39,9 @@ layout_dkey(const struct obj_head *head, struct dir_key *key)
 	return dir_key_make(key, DIR_KEY_LAYOUT, obj_dir_group(head->oid, head->shard));
 }
 
-/* A change of the layout that readers can see is decided, so nothing waits for the log. */
+/* Return -DER_MISMATCH unless the request's generation is the current one at the epoch.
+ *
+ * A change of the layout that readers can see is decided, so this does not wait for the log. */
 static int co_fn
 generation_compare(struct cont_shard *cont, const struct obj_head *head, uint64_t epoch,
 		   const struct vos_order *order)
@@ -85,8 +97,9 @@ obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_sha
 	return rc;
 }
 
-/* An entry that exists is in the right place under every layout. A transaction has to learn the
- * layout all the same, because its commit would be refused again and again. */
+/* The generation need not be checked if the entry was found, because an entry that exists is in the
+ * right place under every layout. A transaction has to learn the layout all the same, because its
+ * commit would be refused again and again. */
 int co_fn
 obj_dir_fetched(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		const struct obj_rw *m, struct obj_rw_rep *rep)

@@ -1,6 +1,7 @@
 /*
- * Precedence for a transaction that keeps restarting, such as the rename of a small file that
- * others are writing. Its reads reserve their dkeys, and the changes of others have to come again.
+ * Gives precedence to a transaction that keeps restarting, such as the rename of a small file that
+ * others are writing. Its reads reserve their dkeys. The changes of others to those dkeys get
+ * -DER_AGAIN, and are sent again (README.md, "Precedence").
  *
  * The transaction that has waited longest wins, so there is no deadlock. Its commit is validated as
  * usual, so a reservation may be lost at any time.
@@ -23,7 +24,8 @@ key_of(const struct cont_shard *cont, daos_obj_id_t oid, const daos_key_t *dkey)
 			  hash_combine(cont->node.hash, hash_combine(oid.lo, oid.hi)));
 }
 
-/* The time that the transaction has taken so far is enough for one more attempt. */
+/* The reservation lasts as long as the transaction has waited so far, within bounds. That is enough
+ * for one more attempt. */
 void
 obj_precedence_reserve(struct obj_svc *svc, const struct cont_shard *cont,
 		       const struct obj_head *head, const daos_key_t *dkey)
@@ -42,7 +44,8 @@ obj_precedence_reserve(struct obj_svc *svc, const struct cont_shard *cont,
 	svc->dirs.reserved_until_ns = MAX(svc->dirs.reserved_until_ns, r->until_ns);
 }
 
-/* The transaction may be waiting for delayed changes, so those pass. */
+/* A request with `relies` is a change that a client had delayed under a delegation. It always
+ * passes, because the transaction may be waiting for it. */
 int
 obj_precedence_admit(struct obj_svc *svc, const struct cont_shard *cont,
 		     const struct obj_head *request, daos_obj_id_t oid, const daos_key_t *dkey)

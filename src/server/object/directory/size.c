@@ -1,5 +1,6 @@
 /*
- * Estimating the size of a directory's shard, and advising its clients.
+ * Estimates the size of a directory's shard. From the estimate, replies advise clients to widen the
+ * directory, or to store the data of new files in arrays (README.md, "Advice").
  *
  * VOS keeps names in the order of their hashes. The first names are therefore a random sample, and
  * the hash of the last of them tells which fraction of all names they are. No counter is stored, so
@@ -16,13 +17,19 @@
 #include "store/vos/io/vos_peek.h"
 
 enum {
-	SAMPLE_NR = 128, /* keys; the standard error is 9 % */
+	SAMPLE_NR = 128, /* keys in a sample; the standard error is 9 % */
 	SAMPLE_NAMES_MIN = 8,
-	SAMPLE_EVERY = 32, /* updates, or a share of the names that is within the error */
+	/* A sample is taken after SAMPLE_EVERY updates, or after one update for every SAMPLE_SHARE
+	 * names if that is more, up to SAMPLE_EVERY_MAX. So few updates change the size by less
+	 * than the error of a sample. */
+	SAMPLE_EVERY = 32,
 	SAMPLE_SHARE = 16,
 	SAMPLE_EVERY_MAX = 256,
-	BODY_LEN_OFF = 72, /* in an inode (client/dfs/FORMAT.md) */
-	BUDGET_SHARE = 16, /* of each tier of a target */
+	/* The offset of the length of a small file's data in an inode (client/dfs/FORMAT.md). */
+	BODY_LEN_OFF = 72,
+	/* The small files of a shard may take 1/BUDGET_SHARE of each tier of the target, and
+	 * BUDGET_MAX_BYTES in all. */
+	BUDGET_SHARE = 16,
 	BUDGET_MAX_BYTES = 256 << 20,
 	ADVICE_NS = SECOND_NS,
 };
@@ -63,7 +70,7 @@ estimate_make(struct cont_shard *cont, const struct obj_head *head, struct estim
 	if (rc == 0 && vos != NULL)
 		rc = vos_sample(vos, &list, BODY_LEN_OFF + sizeof(uint64_t), SAMPLE_NR, name_count,
 				e, &share);
-	if (e->name_nr < SAMPLE_NAMES_MIN) /* the other keys are those of removed names */
+	if (e->name_nr < SAMPLE_NAMES_MIN) /* nearly all keys are those of removed names */
 		return rc;
 	e->name_nr /= share;
 	e->scm_bytes /= share;
@@ -71,7 +78,9 @@ estimate_make(struct cont_shard *cont, const struct obj_head *head, struct estim
 	return rc;
 }
 
-/* Arrays would not spread the data further than a directory that covers most of the pool. */
+/* Return whether the shard's small files take so much space that new files should use arrays. A
+ * directory that covers most of the pool never is over its budget, because arrays would not spread
+ * the data further. */
 static bool
 is_over_budget(const struct estimate *e, const struct vos_space *space, daos_obj_id_t oid,
 	       uint32_t target_nr)
@@ -92,7 +101,8 @@ should_widen(const struct estimate *e, const struct obj_head *head, uint32_t tar
 	       e->name_nr >= MAX(DIR_WIDEN_NAMES, DIR_WIDEN_GROUP_NAMES * group_nr);
 }
 
-/* Returns whether the directory should widen. */
+/* Estimate the shard's size again and note the result in *s. Returns whether the directory should
+ * widen. */
 static bool co_fn
 size_update(struct cont_shard *cont, const struct obj_head *head, struct dir_size *s)
 {

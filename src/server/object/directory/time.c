@@ -1,4 +1,7 @@
-/* Storing the time of a directory atomically with the change of a name. */
+/*
+ * Stores the time of a directory's last change in the same transaction as the change of a name. The
+ * time is a value in the directory's header (README.md, invariant 3).
+ */
 #define LOG_FACILITY "object"
 
 #include <endian.h>
@@ -27,8 +30,8 @@ obj_dir_stores_time(const struct obj_head *change, const struct deleg_note *note
 	       note->tag == dir_tag(dir_with_groups(oid, 1));
 }
 
-/* Two leaders can choose the same epoch. The operation number then orders their times in the same
- * way on all members. */
+/* Make the operation that stores the time. Two leaders can choose the same epoch. The operation
+ * number then orders their times in the same way on all members. */
 int co_fn
 obj_dir_time_op(struct vos_cont *vos, const struct vos_oid *dir, uint64_t ns, struct dir_time *t,
 		struct vos_op *ret_op)
@@ -41,7 +44,7 @@ obj_dir_time_op(struct vos_cont *vos, const struct vos_oid *dir, uint64_t ns, st
 	t->dkey = dir_key_make(&t->key, DIR_KEY_TIME, obj_dir_group(dir->id, dir->shard));
 	t->iod = dir_value_iod(DIR_TIME_AKEY, strlen(DIR_TIME_AKEY), sizeof(stored));
 	t->io = (struct vos_io){.oid = {.id = dir_header_oid(dir->id), .shard = dir->shard},
-				.epoch = 1, /* that of the change replaces it */
+				.epoch = 1, /* the epoch of the change replaces this one */
 				.dkey = &t->dkey,
 				.iods = &t->iod,
 				.iod_nr = 1,

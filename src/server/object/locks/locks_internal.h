@@ -1,10 +1,15 @@
-/* What the files of this folder share. */
+/*
+ * The state of the file locks on the leader of a file's entry (README.md). stored.c reads and
+ * writes the locks, merge.c changes them, and queue.c has the waiters. A kept lock is one that a
+ * mount holds in advance, and gives back when another mount wants it.
+ */
 #ifndef SERVER_OBJ_LOCKS_INTERNAL_H
 #define SERVER_OBJ_LOCKS_INTERNAL_H
 
 #include "proto/object/lock_proto.h"
 #include "server/object/obj_internal.h"
 
+/* A file with a lock request under way. */
 struct lock_file {
 	struct hnode node;
 	const struct cont_shard *cont;
@@ -15,11 +20,12 @@ struct lock_file {
 	uint32_t record_nr;
 	uint64_t read_ns;
 	struct list waiters;  /* the one that has waited longest comes first */
-	struct list called;   /* waiters whose turn has come */
-	struct list watchers; /* the mounts that keep a lock */
+	struct list called;   /* waiters that have been told to try again */
+	struct list watchers; /* the mounts that have a kept lock */
 	struct co_waitq turn_ended;
 };
 
+/* One lock request. */
 struct lock_call {
 	struct obj_svc *svc;
 	struct rpc_in *in;
@@ -40,8 +46,8 @@ int co_fn lock_records_write(struct lock_call *c, struct lock_record *records, u
 
 /* --- queue.c --- */
 
-/* Return a stored lock that is in the way, apart from those of the session `fenced`; or NULL. It is
- * a kept one only if there is no other. */
+/* Return a stored lock that conflicts with `wanted`, or NULL. The locks of the session `fenced` are
+ * ignored. It returns a kept lock only if no other one conflicts. */
 const struct lock_record *lock_blocker(const struct lock_file *f, const struct lock_record *wanted,
 				       uint64_t fenced);
 /* Return the count of a session's locks on this target. The target may forget it. */

@@ -1,4 +1,8 @@
-/* OPC_OBJ_LOCK: replacing the locks of one holder among those of a file. */
+/*
+ * Serves OPC_OBJ_LOCK, with which a mount takes or releases file locks. The request has all locks
+ * that one holder should have on the file. This file checks for conflicts, and replaces that
+ * holder's locks among the stored ones (stored.c). Requests that wait go to queue.c.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -58,7 +62,8 @@ digest_of(const struct lock_record *records, uint32_t nr, const struct lock_reco
 	return digest;
 }
 
-/* nr: the locks of the file after the change. */
+/* Return whether the change stays within the bounds for a handle that may only read. nr is the
+ * number of the file's locks after the change. */
 static bool
 is_within_reader_bounds(struct lock_call *c, uint32_t nr)
 {
@@ -93,7 +98,8 @@ records_store(struct lock_call *c, struct lock_record *all, uint32_t nr)
 	return rc;
 }
 
-/* own NULL: the holder's locks stay as they are. */
+/* Store the file's locks with `own` in place of the holder's, and without those of a fenced
+ * session. With own NULL, the holder's locks stay as they are. */
 static int co_fn
 records_replace(struct lock_call *c, const struct lock_record *own)
 {
@@ -120,7 +126,8 @@ records_replace(struct lock_call *c, const struct lock_record *own)
 	return 0;
 }
 
-/* A request has one effect at most. One that has had it may only find that it is done. */
+/* Return an error if the request has been answered or committed before. A request has one effect at
+ * most. One that has had it may only find that it is done. */
 static int co_fn
 first_time_check(struct lock_call *c)
 {
@@ -166,7 +173,8 @@ merge_locked(struct lock_call *c, const struct lock_record *own)
 	return 0;
 }
 
-/* As in Linux, an exclusive flock() needs only read access. */
+/* Return whether only a handle that may write can have this lock. As in Linux, an exclusive flock()
+ * needs only read access. */
 static bool
 needs_write_access(const struct lock_record *r)
 {
@@ -216,7 +224,8 @@ merge(struct lock_call *c)
 	return rc;
 }
 
-/* A reader changes only its own locks, and removes those of ended sessions. */
+/* Check the request of a handle that may only read. It changes only its own locks, and removes
+ * those of ended sessions. */
 static int co_fn
 reader_check(struct lock_call *c)
 {

@@ -1,5 +1,11 @@
-/* The mounts that wait for a lock. The queue decides who tries next, and grants nothing. It also
- * tells the mounts that keep a lock when somebody is waiting for it. */
+/*
+ * Queues the mounts that wait for a file lock. The queue only decides which waiter is called, that
+ * is, told to try again. It grants nothing.
+ *
+ * A mount may take one kept lock on a whole file, and then grant the locks of its programs by
+ * itself (README.md, "Kept locks"). Such a mount watches here, and is told when somebody is
+ * waiting.
+ */
 #include <daos_errno.h>
 
 #include "base/time_units.h"
@@ -10,8 +16,8 @@ enum {
 	WAITERS_MAX = 1024, /* each occupies a handler */
 	WATCHERS_MAX = 256,
 	RECALL_MS = 1000,
-	HOLD_MS = 30000, /* then a waiter asks again, and keeps its place */
-	TURN_MS = 100,   /* for a waiter that was called to take its lock */
+	HOLD_MS = 30000, /* then a waiter has to ask again, and keeps its place */
+	TURN_MS = 100,   /* a called waiter has this long to take its lock */
 	POLL_MS = 250,
 	ALIVE_MS = 1000,
 };
@@ -154,7 +160,8 @@ lock_queue_advance(struct lock_call *c)
 	waiters_call(c->file);
 }
 
-/* It replaces the request of a program that was interrupted. */
+/* Queue the waiter by the time for which it has waited. It replaces an equal request, of a program
+ * that was interrupted. */
 static void
 waiter_insert(struct lock_file *f, struct waiter *w)
 {
@@ -169,7 +176,8 @@ waiter_insert(struct lock_file *f, struct waiter *w)
 	list_push_front(before, &w->link);
 }
 
-/* A rename or a rollback changes the stored locks without a request here. */
+/* Check that this target may still serve, and read the stored locks again every POLL_MS. A rename
+ * or a rollback changes them without a request here. */
 static int co_fn
 file_inspect(struct lock_call *c)
 {
@@ -190,7 +198,8 @@ file_inspect(struct lock_call *c)
 	return rc;
 }
 
-/* One waiter asks the service for all. A holder that has no session is left to the client. */
+/* Return whether the session that holds the blocking lock has ended. One waiter asks the management
+ * service for all. A holder that has no session counts as gone here, and is left to the client. */
 static bool co_fn
 holder_is_gone(struct lock_call *c)
 {
@@ -236,7 +245,8 @@ caller_is_revoked(const struct lock_call *c)
 						    c->cont->uuid, session);
 }
 
-/* A mount whose capability is revoked has to ask again, and so learns of that. */
+/* Serve a mount that watches its kept locks, until somebody wants one or the time is over. A mount
+ * whose capability is revoked has to ask again, and so learns of that. */
 static int co_fn
 recall_await(struct lock_call *c, struct waiter *w)
 {

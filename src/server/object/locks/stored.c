@@ -1,4 +1,8 @@
-/* Reading and writing the value that holds a file's locks. */
+/*
+ * Reads and writes the value that holds a file's locks. It is an array of struct lock_record beside
+ * the file's inode. A flag in the inode says whether that value counts, so the first write also
+ * sets the flag.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,7 +45,7 @@ value_copy(const struct vos_fetch *f, uint32_t iod_idx, void *buf, size_t len)
 	return iov_to_buf(iov, (int)nr, 0, buf, len) == len;
 }
 
-/* Of the inode (client/dfs/FORMAT.md): */
+/* Offsets and flags in an inode (client/dfs/FORMAT.md). */
 enum {
 	MTIME_OFF = 20,
 	CTIME_OFF = 28,
@@ -70,7 +74,9 @@ field_set(uint8_t *inode, size_t off, size_t len, uint64_t value)
 	memcpy(inode + off, &le, len);
 }
 
-/* Store what clients assume of a short inode. They compare only its bytes, so the ctime changes. */
+/* Turn a short inode into an extended one, with the values that clients assume for the missing
+ * fields. Clients compare only the bytes of the short form, so the ctime is raised by a
+ * nanosecond. */
 static void
 inode_extend(uint8_t *inode)
 {
@@ -88,7 +94,8 @@ inode_extend(uint8_t *inode)
 	field_set(inode, CTIME_NS_OFF, 8, (ctime_ns + 1) % SECOND_NS);
 }
 
-/* A reader cannot change the inode, so the target sets the flag as a client would. */
+/* Copy the call's inode, with the flag that says it has locks. A client that may only read cannot
+ * change the inode, so the target sets the flag as a client would. */
 static void
 inode_flag(const struct lock_call *c, uint8_t *inode)
 {
@@ -147,7 +154,8 @@ fetched_take(struct lock_call *c, const struct vos_fetch *f)
 	return 0;
 }
 
-/* At an epoch, so that it waits for what an earlier leader or attempt has left undecided. */
+/* This reads at an epoch, so that it waits for what an earlier leader or attempt has left
+ * undecided. */
 int co_fn
 lock_records_read(struct lock_call *c)
 {
@@ -176,7 +184,9 @@ lock_records_read(struct lock_call *c)
 	while (obj_read_again(c->svc, c->cont, &ro, &rc));
 	if (rc != 0)
 		return rc == -DER_CSUM && dtx_redundant(c->m.head.oid) ? -DER_AGAIN
-								       : rc; /* repair */
+								       /* The client asks again
+									* after the repair. */
+								       : rc;
 	rc = fetched_take(c, f);
 	vos_fetch_end(f);
 	return rc;
@@ -187,7 +197,7 @@ struct value_sums {
 	uint8_t bytes[2 * CSUM_LEN_MAX];
 };
 
-/* Each value has one checksum. */
+/* Add checksums to the update, if the container has them. Each value gets one. */
 static int co_fn
 sums_add(struct lock_call *c, struct obj_rw *m, struct value_sums *sums)
 {
@@ -221,7 +231,8 @@ sums_add(struct lock_call *c, struct obj_rw *m, struct value_sums *sums)
 	return 0;
 }
 
-/* No mount caches locks, but they cache the inode. That includes the mount that asks. */
+/* Recall the delegations under which mounts cache the inode, before its flag changes. That includes
+ * the mount that asks. The locks themselves are cached by no mount. */
 static int co_fn
 inode_recall(struct lock_call *c)
 {

@@ -1,7 +1,8 @@
 /*
- * Making the replicas of a lost group agree on what is left of it. The first member copies from all
- * others. Those then replace their shards, from the last member down, because a member's source is
- * the next one in the circle. A step can be interrupted or repeated without losing anything.
+ * Makes the replicas of a lost group agree on what is left of it. The members are ordered in a
+ * circle, and each one's source is the next. The first member that is present copies from all
+ * others. Those then replace their shards from their sources, from the last member down. Each of
+ * these steps can be interrupted or repeated without losing anything.
  */
 #include "server/object/loss/merge.h"
 
@@ -49,7 +50,8 @@ merge_announce(const struct cont_shard *cont, const struct vos_oid *oid, struct 
 	return rc;
 }
 
-/* A step can take longer than the client waits for one reply. */
+/* Merge this target's shard, unless that has just been done under the same map. A step can take
+ * longer than the client waits for one reply, so the client may repeat it. */
 static int co_fn
 shard_merge_once(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
 		 const struct vos_oid *oid)

@@ -1,7 +1,8 @@
 /*
- * Deleting what is left of lost groups. Their members disagree, and a punch would leave the old
- * versions to the snapshots, where no rebuild could compute them. So the shards go with all their
- * history. Only those with entries stay, and merge.c makes them agree.
+ * Handles OPC_OBJ_RESET, which deletes what is left of lost groups so that they can serve again.
+ * The members of such a group disagree. A punch would keep the old versions for snapshots, where no
+ * rebuild could compute them, so the shards are deleted with all their history. Only shards with
+ * directory entries stay, and merge.c makes those agree.
  */
 #include "server/object/loss/reset.h"
 
@@ -40,7 +41,8 @@ is_lost(const struct page *p, const struct vos_oid *oid)
 	       loss_group_is_lost(p->cont, oid->id, group.first + member);
 }
 
-/* The reset comes with a new map, so a late request deletes nothing that was written after it. */
+/* Check that the request has this target's map, and that the losses are known and accepted. A reset
+ * ends with a new map, so a late request cannot delete what was written after it. */
 static int
 map_check(const struct page *p)
 {

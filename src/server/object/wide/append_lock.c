@@ -16,9 +16,10 @@
 #include "server/object/wide/wide_internal.h"
 
 enum {
-	/* Then a waiter has to ask again, so the dead ones of a killed job soon leave the queue. */
+	/* A waiter has to ask again after this time, so the dead waiters of a killed job soon leave
+	 * the queue. */
 	WAIT_MS = 2000,
-	WAITERS_MAX = 1024, /* of a target; each occupies a handler */
+	WAITERS_MAX = 1024, /* at most so many on a target; each occupies a handler */
 };
 
 struct lock {
@@ -26,7 +27,8 @@ struct lock {
 	uuid_t cont;
 	daos_obj_id_t oid;
 	uint64_t owner;
-	uint64_t until_ns; /* monotonic; afterwards it is free */
+	/* The lock is free from this time of the monotonic clock on. */
+	uint64_t until_ns;
 	struct list waiters;
 };
 
@@ -63,7 +65,7 @@ obj_wide_fini(struct obj_wide *wide)
 		lock_destroy(list_entry(pos, struct lock, link));
 }
 
-/* Also frees the locks that nobody holds or wants. */
+/* Return the array's lock, or NULL. On the way, free other locks that nobody holds or wants. */
 static struct lock *
 lock_find(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid)
 {
@@ -96,7 +98,8 @@ lock_create(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_id_t oi
 	return lock;
 }
 
-/* Only the first waiter watches the holder's time. */
+/* Wake the first waiter. Only that waiter sleeps until the holder's time ends, so it must hear of
+ * every change. */
 static void
 first_wake(struct lock *lock)
 {

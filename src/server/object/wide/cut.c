@@ -1,5 +1,7 @@
 /*
- * What the leader of a truncation sends to the groups of its array. README.md has the protocol.
+ * Sends the requests with which the leader of a truncation shortens an array: it tells the groups,
+ * punches the chunks, and trims the last one. The mark (mark.c) is the stored record of what has to
+ * be removed. README.md ("Truncations") has the protocol.
  *
  * Every punch has a request id that follows from the mark. A group therefore executes it once, even
  * if two leaders send it, and a copy that arrives after the truncation removes no later write.
@@ -19,14 +21,17 @@
 
 enum {
 	AT_ONCE = 128,
-	BY_NUMBER_MAX = 256, /* chunks of a group; more are listed, because they may not exist */
+	/* Up to so many chunks of a group are punched by their numbers. If there could be more,
+	 * they are listed first, because most may not exist. */
+	BY_NUMBER_MAX = 256,
 	LIST_NR = 1024,
 	TRIM_PART_NR = 1 << 16,
-	PATIENCE_MS = 10000, /* outlasts the lease of a failed engine */
+	PATIENCE_MS = 10000, /* the time to repeat a request; outlasts a failed engine's lease */
 	PAUSE_MIN_MS = 5,
 	PAUSE_MAX_MS = 500,
 };
-/* Offsets from mark.seq. The groups or the chunks begin at the last one. */
+/* The request ids of a truncation, as offsets from mark.seq. Those of the punches of groups or
+ * chunks begin at SEQ_PUNCHES. */
 enum { SEQ_MARK, SEQ_SUMMARY, SEQ_TRIM, SEQ_PUNCHES };
 
 static uint32_t
@@ -35,7 +40,7 @@ group_nr(const struct cut *c)
 	return MAX(obj_groups_nr(&c->mark.set), 1);
 }
 
-/* Of the i-th used group, counted from the home group. */
+/* Return the number of the ith used group. Numbers count from the home group. */
 static uint32_t
 number_at(const struct cut *c, uint64_t i)
 {
@@ -77,7 +82,8 @@ query_reply(const uint8_t *buf, size_t len, void *arg)
 	return rc;
 }
 
-/* Without a parity member, only all data members together know a coded group. */
+/* Return whether each data member of the group must be asked. Without a parity member, only all
+ * data members together know an erasure-coded group. */
 static bool
 needs_data_members(const struct cut *c, uint32_t number)
 {
@@ -138,7 +144,8 @@ cut_end(struct cut *c, uint64_t epoch)
 
 /* --- punching --- */
 
-/* Nobody can read what a lost group has. */
+/* Send a request until it gets a final answer, for up to PATIENCE_MS. A lost group counts as done,
+ * because nobody can read what it has. */
 static int co_fn
 call_repeat(struct cut *c, const struct own_call *call)
 {
@@ -159,14 +166,15 @@ call_repeat(struct cut *c, const struct own_call *call)
 	return rc == -DER_DATA_LOSS ? 0 : rc;
 }
 
-/* A group refuses a request id for good once it has lacked the space for it. */
+/* Send a change with the request id that the mark gives it. A group refuses a request id for good
+ * once it has lacked the space for it, so a second id is tried then. */
 static int co_fn
 change_send(struct cut *c, struct own_call *call, uint64_t seq)
 {
 	int rc;
 
 	memcpy(call->head.client, c->mark.client, sizeof(call->head.client));
-	if (call->head.seq != 0) /* it is one of a series that the mark has not counted */
+	if (call->head.seq != 0) /* a part of a trim, which the mark has not counted */
 		call->head.client[1] += c->mark.seq;
 	else
 		call->head.seq = c->mark.seq + seq;
@@ -317,8 +325,9 @@ trim_encode(struct codec_wr *w, const struct obj_head *head, void *arg)
 	obj_rw_encode(w, &m);
 }
 
-/* Cells with too many kept versions for one change go in halves. Those of part n are the parts 2n
- * and 2n + 1, and the whole is part 1. */
+/* Punch cells of the last chunk. Cells with too many kept versions for one change are punched in
+ * halves. `part` numbers the ranges for their request ids: the whole is part 1, and the halves of
+ * part n are 2n and 2n + 1. */
 static int co_fn
 cells_trim(struct cut *c, daos_recx_t cells, uint64_t part)
 {
@@ -356,8 +365,9 @@ chunk_trim(struct cut *c)
 	return rc == -DER_INVAL ? 0 : rc;
 }
 
-/* The client has written the last cell, but a punch may have removed it before there was a mark. A
- * chunk that no open summary covers has been emptied by then, or will be, and stays so. */
+/* Write the array's new last cell if it is missing. The client has written it, but a punch may have
+ * removed it before there was a mark. A chunk that no open summary covers has been emptied by then,
+ * or will be, and stays so. */
 static int co_fn
 end_secure(struct cut *c)
 {
@@ -386,7 +396,8 @@ end_secure(struct cut *c)
 					    .encode = trim_encode,
 					    .arg = &m},
 			 SEQ_TRIM);
-	return rc == -DER_AGAIN || rc == -DER_STALE ? rc : 0; /* a full pool must not stop it */
+	/* A full pool must not stop the truncation. */
+	return rc == -DER_AGAIN || rc == -DER_STALE ? rc : 0;
 }
 
 uint64_t

@@ -1,6 +1,7 @@
 /*
- * Updates on the condition that they begin at or beyond the end of their array, and those that take
- * such an update back.
+ * Checks the conditions of updates that depend on where their array ends. An append must begin at
+ * or beyond the end. An update that takes a write back requires that the cells have not changed
+ * since that write.
  *
  * The leader reads the end just below the update's epoch, with a read timestamp, so no other write
  * can come between the two.
@@ -17,7 +18,8 @@
 #include "server/object/wide/wide_internal.h"
 #include "store/vos/vos_modified.h"
 
-/* No parity member is up to date, so only the data members together know the end. */
+/* Find the last extent of the chunk by asking the data members. This is needed when no parity
+ * member is up to date, because each data member knows only its own cells. */
 static int co_fn
 last_of_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		const struct obj_rw *m, uint64_t epoch, daos_recx_t *ret_last)

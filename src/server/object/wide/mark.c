@@ -1,6 +1,7 @@
 /*
- * The mark of a truncation: storing it, finishing what it says, and holding up the requests and
- * snapshots that meet it. README.md has the protocol.
+ * Handles the mark of a truncation, which is a stored record of what the truncation still has to
+ * remove. This file stores the mark, has cut.c carry it out, and makes the requests and snapshots
+ * that meet it wait. README.md ("Truncations") has the protocol.
  *
  * The leader works in the handler of the request that has stored the mark. If that leader fails,
  * the first request that meets the mark has the next leader go on.
@@ -25,12 +26,15 @@
 #include "store/vos/vos_reserve.h"
 
 enum {
-	WAIT_MS = 2000,    /* then the client has to ask again */
-	TX_WAIT_MS = 50,   /* other targets may have prepared what the truncation has to pass */
-	WAITERS_MAX = 512, /* of a target; each occupies a handler */
+	WAIT_MS = 2000, /* a request waits this long; then the client has to ask again */
+	/* A transaction waits less, because other targets may have prepared it, and the truncation
+	 * has to pass those. */
+	TX_WAIT_MS = 50,
+	WAITERS_MAX = 512,       /* at most so many on a target; each occupies a handler */
 	SNAPSHOT_WAIT_MS = 5000, /* longer than one step of a snapshot */
 	CUTS_MAX = 256,
-	SEQ_MAX = 1 << 20, /* of one incarnation; targets keep a bit for each */
+	/* The highest request id under one client id, because targets keep a bit for each. */
+	SEQ_MAX = 1 << 20,
 	MARKS_AT_ONCE = 64,
 };
 
@@ -58,8 +62,8 @@ fetched_take(const struct vos_fetch *f, struct mark *ret_mark)
 	return mark_load(bytes, ret_mark);
 }
 
-/* It waits for a mark that is undecided, because the next leader may commit that. -DER_NONEXIST:
- * there is none. */
+/* Read the array's mark. This waits for a mark that is undecided, because the next leader may
+ * commit that. -DER_NONEXIST: there is none. */
 static int co_fn
 mark_read(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *array,
 	  uint64_t epoch, uint32_t fetch_flags, struct mark *ret_mark)
@@ -90,10 +94,12 @@ mark_read(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *a
 		vos_fetch_end(f);
 	}
 	rc = obj_read_damaged(svc, cont, &head, rc);
-	return rc == -DER_CSUM && dtx_redundant(head.oid) ? -DER_AGAIN : rc; /* for its repair */
+	/* The client asks again after the repair. */
+	return rc == -DER_CSUM && dtx_redundant(head.oid) ? -DER_AGAIN : rc;
 }
 
-/* It has the client's capability and request id, so it is stored once, and never after a fence. */
+/* Store the mark. The update has the client's capability and request id, so it is stored once, and
+ * never after the client was fenced. */
 static int co_fn
 mark_write(struct cut *c, struct rpc_in *in, const struct obj_head *head)
 {
@@ -186,7 +192,8 @@ is_leader(const struct cut *c, const struct obj_head *array)
 	       dtx_is_self(svc->dtx, cont, group.members[leader].target_id);
 }
 
-/* Nobody opens or closes the summary while this leader is at work. */
+/* Read which groups the array's summary has while it is open, into c->open_set. Nobody opens or
+ * closes the summary while this leader is at work. */
 static int co_fn
 open_set_read(struct cut *c, const struct obj_head *array)
 {
@@ -202,7 +209,8 @@ open_set_read(struct cut *c, const struct obj_head *array)
 	return rc == -DER_CSUM || rc == -DER_DATA_LOSS ? 0 : rc;
 }
 
-/* Under each new map it looks again, because another leader may have finished meanwhile. */
+/* Carry out the stored mark. Under each new pool map the mark is read again, because another leader
+ * may have finished meanwhile. */
 static int co_fn
 cut_finish(struct cut *c, const struct obj_head *array)
 {
@@ -234,7 +242,8 @@ finish_encode(struct codec_wr *w, const struct obj_head *head, void *arg)
 	summary_req_encode(w, &(struct summary_req){.head = *head, .verb = SUMMARY_FINISH});
 }
 
-/* A client waits without a limit for a target that is only busy. */
+/* Wait for the end of a truncation. If that takes too long but it makes progress, the result is
+ * -DER_OVERLOAD_RETRY, for which a client waits without a limit. */
 static int co_fn
 cut_wait(struct obj_svc *svc, struct cut *c, uint64_t wait_ms)
 {
@@ -269,7 +278,8 @@ leader_await(struct obj_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, ui
 	return rc == 0 || rc == -DER_NOSPACE || rc == -DER_OVERLOAD_RETRY ? rc : -DER_AGAIN;
 }
 
-/* Returns 0 when there is no mark. With -DER_NOSPACE, *ret_mark is the one that stays. */
+/* Wait until the array has no mark, and then return 0. With -DER_NOSPACE, *ret_mark is the mark
+ * that stays. */
 static int co_fn
 mark_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *array,
 	   uint64_t wait_ms, struct mark *ret_mark)
@@ -373,7 +383,8 @@ obj_mark_finish(struct obj_svc *svc, struct cont_shard *cont, const struct obj_h
 	return rc;
 }
 
-/* What a snapshot keeps gives no space back, so the punches might wait for it for ever. */
+/* Data that a snapshot keeps gives no space back when it is punched. So with snapshots and little
+ * space, the punches might wait for space for ever. */
 int
 obj_mark_room_check(const struct cont_shard *cont, const struct obj_query *m)
 {
@@ -384,8 +395,8 @@ obj_mark_room_check(const struct cont_shard *cont, const struct obj_query *m)
 		   : 0;
 }
 
-/* Until the mark is stored nothing has happened. Another leader may have given proofs under a new
- * map. */
+/* Tell the groups and store the mark. Until the mark is stored, nothing has happened. If the pool
+ * map has changed meanwhile, this fails, because another leader may have given proofs. */
 static int co_fn
 cut_commit(struct cut *c, struct rpc_in *in, const struct summary_req *m)
 {
@@ -417,8 +428,9 @@ cut_commit(struct cut *c, struct rpc_in *in, const struct summary_req *m)
 	return rc == -DER_STALE && in->map_ver >= c->caller.map_ver ? -DER_AGAIN : rc;
 }
 
-/* An abandoned attempt keeps its hold for a minute. One that was only slow meets the new mark, and
- * tries again. */
+/* Return whether a snapshot is being taken, so that no truncation may begin. An abandoned attempt
+ * keeps its hold for a minute, so only a recent one counts. An attempt that was only slow meets the
+ * new mark, and tries again. */
 static bool
 awaits_snapshot(struct obj_svc *svc, const struct cont_shard *cont)
 {
@@ -482,7 +494,8 @@ marks_add(const struct vos_entry *entry, void *arg)
 	return 0;
 }
 
-/* An outdated copy of a mark says nothing. */
+/* Have the leader finish the truncation of a mark that was found. An outdated copy of a mark is
+ * ignored. */
 static int co_fn
 found_finish(void *arg, uint64_t i)
 {

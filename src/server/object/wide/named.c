@@ -1,6 +1,10 @@
 /*
- * The replies to the updates of named writes, for whoever cleans up after a writer that has died.
- * README.md has the protocol. The table is set-associative, and the oldest idle entry makes room.
+ * Remembers the results of the updates of named writes. A write has a random name, so that dfuse
+ * can ask what it has stored after the writing process has died. README.md ("Writers that die") has
+ * the protocol.
+ *
+ * The table is set-associative. When a set is full, its oldest entry without a running request is
+ * replaced.
  */
 #include <sys/param.h>
 
@@ -15,21 +19,28 @@ enum { SET_NR = 2048, WAY_NR = 8 };
 
 struct named_update {
 	uint64_t key;
-	uint64_t serial; /* 0: the entry is free */
-	uint64_t epoch;  /* 0: it is not stored */
+	uint64_t serial; /* grows with each new entry; 0: the entry is free */
+	uint64_t epoch;  /* at which the update was stored; 0: it is not stored */
 	uint64_t former_end;
-	uint64_t window_epoch;    /* not 0: a window that may have stored it, */
-	struct vos_dtx_id window; /* and its request id */
-	struct rpc_peer *writer;  /* of a running request, or NULL */
+	/* If not 0, the update was prepared as a part of a window with this epoch, which may or may
+	 * not have committed. A window stores several updates of a write together
+	 * (../window/README.md). */
+	uint64_t window_epoch;
+	struct vos_dtx_id window; /* the request id of that window */
+	struct rpc_peer *writer;  /* the sender of a running request, or NULL */
 	uint32_t running_nr;
 	bool abandoned;
-	bool is_kept; /* after its end; nobody takes back the only update of a write */
+	/* The entry stays when its request has ended. That is not needed for the only update of a
+	 * write, because nobody takes that back. */
+	bool is_kept;
 };
 
 struct named_table {
 	uint64_t serial;
 	struct named_update sets[SET_NR][WAY_NR];
-	uint64_t kept[SET_NR * WAY_NR]; /* by the hash of a chunk: up to which epoch */
+	/* By the hash of a chunk: updates up to this epoch must not be taken back
+	 * (obj_chunk_keep()). */
+	uint64_t kept[SET_NR * WAY_NR];
 };
 
 bool
@@ -67,7 +78,8 @@ obj_chunk_is_kept(const struct obj_svc *svc, const struct obj_rw *m)
 	       svc->wide.named->kept[chunk_hash(m) % (SET_NR * WAY_NR)] >= m->head.epoch;
 }
 
-/* Find or make the entry of an update, of which a large chunk gets several. NULL: no room. */
+/* Find or make the entry of an update. A large chunk gets several updates, which have an entry
+ * each. Returns NULL if every entry of the set has a running request, or memory is lacking. */
 static struct named_update *
 entry_get(struct obj_svc *svc, const struct obj_rw *m)
 {
@@ -116,7 +128,8 @@ obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end)
 {
 	if (update == NULL)
 		return;
-	INVARIANT(update->serial != 0 && update->running_nr > 0); /* it has kept its entry */
+	/* A running request keeps its entry. */
+	INVARIANT(update->serial != 0 && update->running_nr > 0);
 	update->running_nr--;
 	update->writer = NULL;
 	if (update->epoch == 0) {

@@ -1,6 +1,8 @@
 /*
- * Requests that a target sends in its own name. It signs a capability for them with the system's
- * key, so the groups admit and execute them like those of a client, and no session can be fenced.
+ * Sends the object requests that a target makes in its own name, for example to finish a
+ * truncation. The target signs a capability for them with the system's key. The groups therefore
+ * admit and execute them like the requests of a client, and they belong to no session that could be
+ * fenced.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -13,7 +15,9 @@
 #include "server/object/wide/cut.h"
 
 enum {
-	CAP_PERIOD_MS = 60000, /* all calls of a period have the same one, which targets cache */
+	/* All calls in one such period use the same capability, so that the targets can cache
+	 * it. */
+	CAP_PERIOD_MS = 60000,
 	WAIT_MS = 20000,
 };
 
@@ -82,7 +86,7 @@ reply_take(struct own_caller *c, const struct own_call *call, const struct rpc_c
 	switch (rpc->status) {
 	case 0:
 		return call->reply != NULL ? call->reply(rpc->reply, rpc->reply_len, call->arg) : 0;
-	case -DER_NO_HDL: /* it has expired on the way */
+	case -DER_NO_HDL: /* the capability has expired on the way */
 		c->cap_until_ms = 0;
 		return -DER_AGAIN;
 	case -DER_NONEXIST:
@@ -124,7 +128,8 @@ own_call_send(struct own_caller *c, const struct own_call *call)
 		return -DER_STALE;
 	if (cap_renew(c) != 0 || receiver_find(c, call, &head.shard, &peer) != 0)
 		return -DER_AGAIN;
-	/* The client of the truncation tells the file's home. */
+	/* The client that has asked for the truncation tells the file's home, the target that keeps
+	 * the delegations on it (../delegation/README.md). */
 	head.note = (struct deleg_note){.user = 1, .flags = NOTE_TELLS};
 	head.cap = c->cap;
 	head.cap_len = sizeof(c->cap);

@@ -1,7 +1,8 @@
 /*
- * A transaction may punch an array only in its home group, and there only on some members. The
- * members that know every write check that nobody else stores a part. They read just below the
- * transaction's epoch with read timestamps, so that stays true.
+ * Checks that the punch of a short array in a transaction leaves no data behind (short.h). Such a
+ * punch reaches only the array's home group, and there only some members. The members that know
+ * every write check that no other target stores a part of the array. They read just below the
+ * transaction's epoch and record read timestamps, so that the result stays true.
  */
 #define LOG_FACILITY "object"
 
@@ -17,7 +18,8 @@
 #include "server/object/wide/wide_internal.h"
 #include "server/dtx/move.h"
 
-/* With the parity and the first data member, a participant survives what the class tolerates. */
+/* An erasure-coded punch must include all parity members and the first data member. One participant
+ * then survives any failure that the class tolerates. */
 bool
 obj_short_punch_valid(const struct cont_shard *cont, const struct obj_punch *m)
 {
@@ -30,6 +32,8 @@ obj_short_punch_valid(const struct cont_shard *cont, const struct obj_punch *m)
 		m->members >> ec.k == (1u << ec.p) - 1 && (m->members & 1) != 0);
 }
 
+/* Tell whether the punch reaches every target that stores a part of the array, as far as this
+ * member can know. */
 static bool co_fn
 covers_all(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	   const struct obj_punch *m)

@@ -1,4 +1,7 @@
-/* The punch of a short array in a transaction. */
+/*
+ * A short array has one chunk. The transaction that removes its file also punches the array, on
+ * only the members that store it. These functions check such a punch (README.md, "Short arrays").
+ */
 #ifndef SERVER_OBJECT_WIDE_SHORT_H
 #define SERVER_OBJECT_WIDE_SHORT_H
 

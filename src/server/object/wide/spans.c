@@ -1,10 +1,10 @@
 /*
- * The spans of the writes and truncations that may still be in progress. README.md has the
- * protocol.
+ * Remembers the spans of the writes and truncations that may still be in progress. A span is the
+ * range of cells that such a call changes. A reader that finds a hole in a span waits, because the
+ * call may still fill it. README.md ("Changes in progress") has the protocol.
  *
  * The table has one entry for each chunk whose last update had a span, and two for each shard that
- * has been truncated. It is set-associative, and the oldest entry makes
- * room.
+ * has been truncated. It is set-associative, and a new entry replaces the oldest one of its set.
  */
 #define LOG_FACILITY "object"
 
@@ -24,8 +24,9 @@ enum {
 	HOLD_NR = 4096,
 };
 
-/* In place of a dkey; those of chunks begin with 1. The span of TRUNCATION begins with the epoch
- * at which the last one has ended. */
+/* The two entries of a truncated shard use these numbers in place of a dkey. The dkeys of chunks
+ * begin with 1. In the entry TRUNCATION, span.first is the epoch at which the last truncation has
+ * ended. */
 #define WHOLE_SHARD 0
 #define TRUNCATION  UINT64_MAX
 
@@ -33,7 +34,7 @@ enum {
 
 struct span_entry {
 	uint64_t key;
-	uint64_t noted_ns; /* differs for all entries */
+	uint64_t noted_ns; /* when the entry was written; differs for all entries */
 	struct obj_span span;
 };
 
@@ -137,7 +138,8 @@ obj_span_update(struct obj_svc *svc, const struct cont_shard *cont, const struct
 	return entry_put(svc, key, span);
 }
 
-/* Begin, renew or end a hold. Returns false if there is no room. */
+/* Record that the named truncation is in progress, or with holds == false that it has ended.
+ * Returns false if it cannot be recorded, because the table is full or memory is lacking. */
 static bool
 hold_set(struct obj_svc *svc, uint64_t key, uint64_t name, bool holds)
 {
@@ -208,7 +210,7 @@ obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont, const str
 	return e != NULL ? e->span.first : 0;
 }
 
-/* A target knows nothing of the time before its start. */
+/* A target knows nothing of the time before its start, so its start counts as a truncation. */
 bool
 obj_span_is_cut(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m)
 {

@@ -1,5 +1,6 @@
 /*
- * Spreading a client's query or punch over many groups.
+ * Serves a spread request, in which a client hands this target a query or punch for many groups of
+ * an array. The client then need not send a request to each group.
  *
  * This target acts as the client would, with the client's capability and request ids, so each group
  * admits and executes an ordinary request. It asks each group once. Whatever gets no final answer
@@ -20,8 +21,10 @@
 #include "server/object/wide/wide_internal.h"
 
 enum {
-	SPREADS_MAX = 1024, /* of a target, whose other handlers have to serve the groups */
-	ANSWER_MS = 3000,   /* for all groups */
+	/* A target serves at most so many spread requests at once, because its other handlers have
+	 * to serve the requests to its groups. */
+	SPREADS_MAX = 1024,
+	ANSWER_MS = 3000, /* the time within which all groups must answer */
 };
 
 struct answer {
@@ -35,11 +38,14 @@ struct spread {
 	struct spread_req m;
 	struct oclass_shape shape;
 	struct answer *answer;
-	uint32_t next, end; /* of the entries that may be asked now */
+	/* The indexes of the request's groups that may be asked now. */
+	uint32_t next, end;
 	uint64_t deadline_ns;
 };
 
-/* The leader. A query needs a member that knows all of the group's data. */
+/* Find the member to ask for the ith group of the request, which is its leader. A query needs a
+ * member that knows all of the group's data, so with erasure coding it gets -DER_AGAIN if a data
+ * member leads. */
 static int
 member_find(const struct spread *s, uint32_t i, daos_obj_id_t oid, const daos_key_t *dkey,
 	    struct place_shard *ret_member)
@@ -166,7 +172,9 @@ groups_ask(void *arg)
 	return worker_run(s);
 }
 
-/* Requests are the same but for their capabilities, each of which this target has checked. */
+/* Ask the groups, and share the answer with equal queries that wait at the same time
+ * (runtime/co_share.h). The comparison ignores the capabilities, because this target has checked
+ * each of them. */
 static int co_fn
 groups_ask_shared(struct spread *s)
 {

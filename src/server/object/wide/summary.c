@@ -1,5 +1,6 @@
 /*
- * Changes of an array's summary, on its leader: read it, apply the verb, write it, read it again.
+ * Changes an array's summary, which names the groups that the array uses (README.md, "Summaries").
+ * The summary's leader reads it, applies the request's verb, writes it, and reads it again.
  *
  * The second read is needed because the write carries the client's request id. If an earlier
  * attempt of that request has committed, the write does nothing, and others may have changed the
@@ -56,7 +57,7 @@ fetched_take(const struct vos_fetch *f, struct summary *ret_summary)
 	return rc;
 }
 
-/* head names the summary object. */
+/* Read the stored summary. head names the summary's own object, and not the array. */
 static int co_fn
 stored_read(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	    struct obj_read_order *ro, struct summary *ret_summary)
@@ -109,10 +110,11 @@ struct call {
 	struct cont_shard *cont;
 	struct summary_req m;
 	struct summary summary;
-	uint64_t epoch; /* at which it was read: above its generation */
+	uint64_t epoch; /* at which the summary was read; above its generation */
 };
 
-/* At an epoch, so that it waits for what an earlier leader or attempt has left undecided. */
+/* Read the summary at a new epoch, so that the read waits for what an earlier leader or attempt has
+ * left undecided. */
 static int co_fn
 call_read(struct call *c)
 {
@@ -125,7 +127,8 @@ call_read(struct call *c)
 	head.epoch = c->epoch;
 	obj_would_order(&ro, c->in, c->epoch);
 	rc = stored_read(c->svc, c->cont, &head, &ro, &c->summary);
-	return rc == -DER_CSUM && dtx_redundant(head.oid) ? -DER_AGAIN : rc; /* for its repair */
+	/* The client asks again after the repair. */
+	return rc == -DER_CSUM && dtx_redundant(head.oid) ? -DER_AGAIN : rc;
 }
 
 int co_fn
@@ -143,7 +146,7 @@ obj_summary_read_decided(struct obj_svc *svc, struct rpc_in *in, struct cont_sha
 	return rc;
 }
 
-/* Every write opens the summary, and gives it a new generation. */
+/* Store the summary. Every write opens it, and gives it a new generation. */
 static int co_fn
 call_write(struct call *c)
 {
@@ -203,8 +206,8 @@ includes(const struct summary *s, const struct summary *earlier)
 	return s->limit >= earlier->limit && s->lowering == earlier->lowering;
 }
 
-/* An intact array must not grow into a lost group, because its size could then no longer be read.
- */
+/* Return whether the summary names a lost group. An intact array must not grow into one, because
+ * its size could then no longer be read. */
 static bool
 reaches_lost_group(const struct call *c)
 {
@@ -295,14 +298,16 @@ truncated(const struct call *c)
 	return obj_span_truncated(c->svc, c->cont, &array);
 }
 
-/* Would the reply be a proof? That to obj_truncated_ask() is none. */
+/* Return whether the client can use the reply as a proof for its writes. The reply to
+ * obj_truncated_ask() is none. */
 static bool
 gives_proof(const struct summary_req *m)
 {
 	return m->verb < SUMMARY_CONFIRM || (m->verb == SUMMARY_CONFIRM && m->generation != 0);
 }
 
-/* A truncation has told only the groups that were used when it began. */
+/* Return whether the request must wait for a truncation. A truncation has told only the groups that
+ * were used when it began, so no other group may come into use. */
 static bool
 must_wait(const struct call *c)
 {

@@ -1,5 +1,6 @@
 /*
- * Telling the members of a group that a truncation begins or ends. README.md has the protocol.
+ * Tells the members of a group that a truncation begins or ends. README.md ("A write beside a
+ * truncation") has the protocol.
  *
  * A client does that in queries. For a truncation that is a single punch, the leader does it.
  */
@@ -20,8 +21,8 @@ obj_truncation_note(struct obj_svc *svc, const struct rpc_in *in, struct cont_sh
 		   : obj_fence_punching(svc, in, cont, m);
 }
 
-/* libdfs sets the condition to empty a file that may have readers, and not to free a removed one.
- */
+/* libdfs sets DAOS_COND_PUNCH when it empties a file that may have readers. It does not set it when
+ * it frees a removed file. */
 bool
 obj_punch_is_truncation(const struct obj_punch *m)
 {
@@ -30,7 +31,9 @@ obj_punch_is_truncation(const struct obj_punch *m)
 	       (m->groups == OBJ_PUNCH_ALONE || daos_obj_id2grp_nr(m->head.oid) == 1);
 }
 
-/* A writer of an array with several groups hears of it from the leader of the summary. */
+/* Tell the members that the truncation begins or ends. With OBJ_PUNCH_ALONE only this target notes
+ * it, because a writer of an array with several groups hears of it from the leader of the
+ * summary. */
 static int co_fn
 members_tell(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	     const struct obj_punch *m, uint64_t name, struct obj_span span)

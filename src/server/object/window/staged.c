@@ -1,7 +1,10 @@
 /*
- * The parts of pieces that a target has staged, and its answers to the coordinators of windows.
+ * Keeps the data that a target has staged for long writes, and answers the coordinators of windows
+ * (README.md). Staged data is on the drive, but nobody can see it yet. A piece is one update of
+ * such a write, and a part is what one member has of it. A window is the transaction that commits
+ * several pieces.
  *
- * All of this is in memory. Losing a part only makes the client stage its piece again.
+ * The table of the parts is in memory. Losing a part only makes the client stage its piece again.
  */
 #define LOG_FACILITY "object"
 
@@ -49,7 +52,7 @@ obj_staging_init(struct obj_staging *staging)
 
 /* --- the table --- */
 
-/* VOS no longer has the part. */
+/* Free the table's entry for a part that VOS no longer has. */
 static void
 part_forget(struct vos_staged *vos)
 {
@@ -94,7 +97,7 @@ obj_staging_fini(struct obj_staging *staging)
 	free(staging->slots);
 }
 
-/* NULL: there is no memory. */
+/* Return the slot for this piece, or NULL if memory is lacking. */
 static struct piece_slot *
 piece_slot_of(struct obj_staging *staging, uint64_t id)
 {

@@ -1,4 +1,8 @@
-/* What a target keeps for windows. See README.md. */
+/*
+ * A target's table of staged data. A long write first stages its pieces, which puts them on the
+ * drives where no reader sees them. One transaction, a window, then commits many pieces together
+ * (README.md).
+ */
 #ifndef SERVER_WINDOW_TABLE_H
 #define SERVER_WINDOW_TABLE_H
 
@@ -9,7 +13,7 @@
 #include "net/rpc/rpc.h"
 
 struct obj_staging {
-	struct htable parts; /* by the id of their piece */
+	struct htable parts; /* this target's part of each piece, by the piece's id */
 	struct list by_age;  /* the same, oldest first */
 	uint64_t memory_bytes, blk_nr;
 	uint64_t memory_max, blk_max; /* beyond these, the oldest parts are dropped */

@@ -1,6 +1,7 @@
 /*
- * What a window adds to a transaction: the coordinator's question to the leaders of its pieces, and
- * the participants' checks. obj_tx.c does the rest.
+ * The steps that a window (window.h) adds to a transaction: the coordinator asks the leaders
+ * whether its pieces are staged, and the participants check that no truncation has intervened.
+ * obj_tx.c does the rest.
  */
 #define LOG_FACILITY "object"
 
@@ -42,6 +43,7 @@ struct recipient {
 	uint8_t change_of[WINDOW_PIECES_MAX]; /* for each id of the request */
 };
 
+/* One request to each of several targets, with their answers. */
 struct mailing {
 	struct obj_svc *svc;
 	const struct cont_shard *cont;
@@ -171,7 +173,7 @@ obj_window_ask(struct obj_svc *svc, const struct cont_shard *cont,
 	return rc;
 }
 
-/* A part that this misses stays until its handle ends or its room is needed. */
+/* This is best effort. A part that it misses stays until its handle ends or its space is needed. */
 void co_fn
 obj_window_drop(struct obj_svc *svc, const struct cont_shard *cont,
 		const struct obj_rw *const *changes, uint32_t nr)

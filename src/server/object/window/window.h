@@ -1,4 +1,8 @@
-/* Staging the pieces of a long write, and committing a window of them. See README.md. */
+/*
+ * Long writes in two steps (README.md). A piece is the part of a write that lies in one chunk. The
+ * members of its group first stage their parts of it, which puts them on the drives where no reader
+ * sees them. One transaction, a window, then commits consecutive pieces together.
+ */
 #ifndef SERVER_WINDOW_H
 #define SERVER_WINDOW_H
 
@@ -15,8 +19,9 @@ struct staged_lead {
 	uint64_t replica_bytes; /* of partial stripes, which EC aggregation has to encode */
 };
 
-/* Keep this target's part of a piece until a window takes it. up is filled, and the call ends it.
- * map_ver is that of the map by which the leader has cut the piece. */
+/* Stage this target's part of a piece, until a window takes it. `up` has its data, and the caller
+ * must not use it afterwards. map_ver is the version of the map by which the leader has divided the
+ * piece among the members. */
 [[nodiscard]] int co_fn obj_staged_add(struct obj_svc *svc, const struct obj_rw *m,
 				       uint32_t map_ver, struct staged_lead lead,
 				       struct vos_update *up);

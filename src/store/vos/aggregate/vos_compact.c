@@ -1,6 +1,7 @@
 /*
- * A pass of compaction walks all containers of a pool, because they share the slabs. It begins only
- * when the holes are a fixed part of what it has to read, so its cost follows what was deleted.
+ * Defragments a pool's heap by moving records out of sparse slabs (store/heap/heap_move.h). A pass
+ * walks all containers, because they share the slabs. It begins only when the holes in sparse slabs
+ * reach a fixed fraction of the used space, so its cost is proportional to what was deleted.
  */
 #include "store/vos/aggregate/vos_compact.h"
 
@@ -10,14 +11,19 @@
 
 enum {
 	GAIN_MIN = 256 << 10,
-	GAIN_SHARE = 4,          /* the holes must be one part in so many of what is used, */
-	GAIN_SHARE_PRESSED = 32, /* or in so many if they are more than the free space */
-	FUTILE_SHARE = 64,       /* a pass that moves less of the holes' bytes is not repeated */
+	/* A pass begins when the holes reach 1/GAIN_SHARE of the used space. */
+	GAIN_SHARE = 4,
+	/* The divisor instead, if the holes exceed the free space. */
+	GAIN_SHARE_PRESSED = 32,
+	/* If a pass has moved less than 1/FUTILE_SHARE of the holes' bytes, those holes do not
+	 * count towards the next one. */
+	FUTILE_SHARE = 64,
 };
 
 struct vos_compaction {
 	struct heap_mover mover;
-	uint64_t sparse_bytes; /* at the beginning; 0: that was before a restart */
+	/* The holes' bytes when the pass began. 0: it began before a restart. */
+	uint64_t sparse_bytes;
 	uuid_t cont;
 	bool cont_done;
 	struct vos_trim *walk; /* in that container, which it holds open */
@@ -125,7 +131,8 @@ walk_end(struct vos_compaction *c)
 	c->cont_done = true;
 }
 
-/* -DER_NONEXIST: the pass is over. A container that is gone or corrupt is left out. */
+/* Do one step of the pass. -DER_NONEXIST: the pass is over. A container that is gone or corrupt is
+ * skipped. */
 static int co_fn
 pass_step(struct vos_pool *pool, struct vos_compaction *c)
 {

@@ -1,9 +1,10 @@
 /*
- * What compaction does with each key that its walk (vos_trim.c) meets: it offers every heap object
- * of the key that has a single reference (store/heap/heap_move.h).
+ * Moves the heap objects of one key out of sparse slabs (store/heap/heap_move.h). The walk of a
+ * compaction (vos_trim.c) calls this for each key.
  *
- * The older versions of a long history stay, because their index refers to them too. So does the
- * small record of an extent that several segments share.
+ * Only objects with a single reference can move. The older versions of a long history stay, because
+ * their index refers to them too. So does the small record of an extent that several segments
+ * share.
  */
 #include "store/vos/aggregate/vos_trim_walk.h"
 
@@ -27,7 +28,7 @@ move_in_tree(struct walk *w, struct btree tree, struct btree_key key, uint64_t *
 	return rc != 0 ? rc : move_ref(w, ref, ret_off);
 }
 
-/* What a key's record points to, except other keys. */
+/* Move what a key's record points to, except other keys. */
 static int
 move_parts(struct walk *w, uint64_t off, enum vos_key_kind kind)
 {
@@ -84,7 +85,7 @@ move_shared(struct walk *w, uint64_t ref, uint64_t off)
 	return rc == 0 && ext->refs == 1 ? move_ref(w, ref, NULL) : rc;
 }
 
-/* The data and the checksums of the vos_ver_df at off. */
+/* Move the data and the checksums of the vos_ver_df at off. */
 static int
 move_storage(struct walk *w, uint64_t off)
 {
@@ -109,7 +110,7 @@ move_storage(struct walk *w, uint64_t off)
 	return rc;
 }
 
-/* A chain of versions, from the newest one at off. */
+/* Move a chain of versions, starting with the newest one at off. */
 static int
 move_versions(struct walk *w, uint64_t off, bool array)
 {

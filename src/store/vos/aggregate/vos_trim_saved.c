@@ -1,9 +1,10 @@
 /*
- * The stored positions of a pool's aggregation and compaction. A step stores its position in its
- * own transaction, so after a crash everything before that position is done. A walk that continues
- * repeats the dkey that it was in.
+ * Stores and restores the positions of a pool's aggregation and compaction, so that they continue
+ * after a restart. A step stores its position in its own transaction, so after a crash everything
+ * before that position is done. A walk that continues repeats the dkey that it was in.
  *
- * There is room for one pass of aggregation. Only a long pass takes it from another container.
+ * A pool stores the position of only one container's aggregation. A pass replaces another
+ * container's position only after SAVE_STEPS steps.
  */
 #include "store/vos/aggregate/vos_trim.h"
 

@@ -1,10 +1,11 @@
 /*
- * Whether a commit will succeed, found out by reading.
+ * Proves by only reading that a prepared transaction will be able to commit. That is cheaper than
+ * the trial of vos_dtx.c.
  *
- * A commit can fail for a condition, for a value of another kind or record size, for a damaged
+ * A commit can fail because of a condition, a value of another kind or record size, a damaged
  * record on its way, or because it changes more than a log record holds. For a few small operations
- * on different dkeys that meet few versions, a walk to their values rules out all of these. Any
- * doubt is left to the trial of vos_dtx.c, so this file never has to decide a hard case.
+ * on different dkeys that meet few versions, a walk to their values rules out all of these. In any
+ * doubt the result is VOS_NEEDS_TRIAL, so this file never has to decide a hard case.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_dtx.h"
@@ -14,9 +15,9 @@
 enum {
 	OPS_MAX = 4,
 	AKEYS_MAX = 4,
-	INLINE_BYTES_MAX = 8000, /* no object then needs slabs in a row */
-	SEGMENTS_MAX = 4,        /* that one piece covers or cuts */
-	PUNCHES_MAX = 64,        /* of one key; a further one copies them */
+	INLINE_BYTES_MAX = 8000, /* up to this size, no allocation needs adjacent slabs */
+	SEGMENTS_MAX = 4,        /* the most segments that one piece may cover or cut */
+	PUNCHES_MAX = 64,        /* the most punches of one key; a further one copies them */
 };
 
 static bool
@@ -45,7 +46,8 @@ scope_of(const struct vos_ops_one *one)
 				  .dkey = one->punch.dkey.buf != NULL ? &one->punch.dkey : NULL};
 }
 
-/* May one of them change what the other finds? */
+/* Tell whether an operation in one of these scopes may change what an operation in the other
+ * finds. */
 static bool
 related(struct vos_scope a, struct vos_scope b)
 {
@@ -86,7 +88,7 @@ punches_check(struct heap *heap, const struct vos_krec *k)
 	return rc == 0 && list->nr > PUNCHES_MAX ? VOS_NEEDS_TRIAL : rc;
 }
 
-/* off 0: the key does not exist. */
+/* Check what the commit will read of a key's record. off is 0 if the key does not exist. */
 static int
 key_check(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
 {
@@ -101,7 +103,7 @@ key_check(struct heap *heap, uint64_t off, enum vos_key_kind kind, struct vos_kr
 	return rc != 0 ? rc : punches_check(heap, ret_k);
 }
 
-/* What the commit reads of a version that it cuts or replaces. */
+/* Check what the commit will read of a version that it cuts or replaces. */
 static int
 storage_check(struct heap *heap, const struct vos_seg_df *seg)
 {
@@ -113,11 +115,12 @@ storage_check(struct heap *heap, const struct vos_seg_df *seg)
 		return HEAP_MISS;
 	if (ver->kind == VOS_VER_INLINE &&
 	    heap_try(heap, ver->addr + ver->ext_off, seg->len * ver->rec_size) == NULL)
-		return VOS_NEEDS_TRIAL; /* which loads it only if it is needed */
+		return VOS_NEEDS_TRIAL; /* the trial loads it only if it is needed */
 	return vos_sums_get(heap, NULL, ver, 0, seg->len, &sums);
 }
 
-/* From the end backwards, so that an append takes one search. A cut may copy data. */
+/* Check the segments that a piece overlaps, and add to *bytes what cutting them may copy. It goes
+ * backwards from the end, so that an append takes only one search. */
 static int
 extent_check(struct heap *heap, const struct vos_krec *akey, const struct vos_piece *piece,
 	     uint64_t *bytes)

@@ -1,10 +1,11 @@
 /*
  * Slots: fixed places for the records of prepared transactions.
  *
- * Most intents live for a moment. Allocating their records and bodies, entering them in a tree and
- * undoing all that would cost as much as the update itself. A slot is taken and freed by one word,
- * the id of its container. Those words are in the heap's first page, which is always in memory, so
- * a free slot is never read and a damaged one concerns only its container.
+ * Most prepared transactions (intents) exist only for a moment. Allocating their records and
+ * bodies, entering them in a tree and undoing all that would cost as much as the update itself.
+ * Taking or freeing a slot changes only one word, its owner: the id of its container, or 0. Those
+ * words are in the heap's first page, which is always in memory, so a free slot is never read and a
+ * damaged one concerns only its container.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_slot.h"
@@ -15,8 +16,11 @@
 
 enum {
 	BODY_ROOM = VOS_SLOT_BYTES - sizeof(struct vos_slot_df) - sizeof(struct vos_body_df),
-	STEP_SLOTS = 32,            /* one slab, */
-	STEP_HEAP_BYTES = 64 << 20, /* for so much of the heap */
+	/* A heap gets STEP_SLOTS slots, which fill one slab, for each STEP_HEAP_BYTES of its
+	 * size. */
+	STEP_SLOTS = 32,
+	/* The size of the heap that earns STEP_SLOTS slots. */
+	STEP_HEAP_BYTES = 64 << 20,
 };
 static_assert(HEAP_ROOT_BYTES + sizeof(struct vos_walks_df) <= VOS_SLOTS_OFF, "first page");
 

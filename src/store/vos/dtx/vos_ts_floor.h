@@ -1,4 +1,8 @@
-/* For an owner who learns late which reads a restart has forgotten. */
+/*
+ * A restart loses a pool's read timestamps. vos_pool_conf.ts_floor is an upper bound of the lost
+ * ones, and stands in for them. This is for a caller that learns the bound only after it has opened
+ * the pool.
+ */
 #ifndef STORE_VOS_TS_FLOOR_H
 #define STORE_VOS_TS_FLOOR_H
 

@@ -1,12 +1,14 @@
 /*
- * The index of changes (vos_changed.h). It takes no space of its own, and nothing empties it.
+ * Maintains the index of changes (vos_changed.h). The index is only an epoch in each tree node, so
+ * it takes no space of its own and needs no cleaning.
  *
- * A pool gets it by one transaction, which records the newest epoch at that moment. Nodes that have
- * no epoch yet have not changed since then, so no walk has to build it.
+ * One transaction enables it in an older pool, by recording the newest epoch at that moment. A node
+ * without an epoch has not changed since then, so no walk has to build the index.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/index/vos_changed.h"
 
+/* Tell whether the index already covers a change of this key at the transaction's epoch. */
 static bool
 is_recorded(const struct vos_tx *t, const struct vos_krec *k)
 {

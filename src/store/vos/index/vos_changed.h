@@ -1,5 +1,6 @@
 /*
- * The index of changes: the trees of objects, dkeys and akeys record where keys have changed
+ * The index of changes lets a walk skip the subtrees in which nothing has changed since some epoch.
+ * The nodes of the trees of objects, dkeys and akeys record the newest change below them
  * (store/tree/btree_changed.c). Private to VOS.
  *
  * Invariant: if a key's newest change is above the pool's `indexed_from`, every node above the key
@@ -44,9 +45,9 @@ vos_changed_after(const struct vos_pool *pool, uint64_t epoch)
 /* Record that the object and the dkey of the path, as far as they exist, are about to change at
  * t->ord. New keys are recorded as they are inserted. */
 int vos_changed_path(struct vos_tx *t, const struct vos_path *path);
-/* The same for its akey, beneath a dkey with a record of its own. */
+/* Record the same for the path's akey. Its dkey must have a record of its own. */
 int vos_changed_akey(struct vos_tx *t, const struct vos_path *path);
-/* Note that the record of an object has been replaced by one with any changes. */
+/* Record that an object's record has been replaced by one with changes up to this epoch. */
 int vos_changed_obj(struct vos_tx *t, const struct vos_oid *oid, uint64_t epoch);
 /* Write a struct vos_folded_df into the pool's root record. */
 int vos_folded_write(struct vos_tx *t, void *df);

@@ -1,6 +1,7 @@
 /*
- * Modification epochs. That of an object is its chg_epoch, unless its newest change is an encoding.
- * The record is then marked VOS_OBJ_ENCODED, and has the modification epoch in upd_epoch.
+ * Keeps the epoch of each object's last modification, which does not count encodings
+ * (vos_modified.h). That is normally the chg_epoch of the object's record. If the newest change is
+ * an encoding, the record is marked VOS_OBJ_ENCODED, and has the modification epoch in upd_epoch.
  */
 #include "store/vos/vos_modified.h"
 
@@ -31,7 +32,7 @@ vos_modified_touch(struct vos_tx *t, uint64_t off, struct vos_key_df *obj, uint6
 	return 0;
 }
 
-/* A missing object gives a record of zeros. */
+/* Read an object's record. A missing object gives a record of zeros. */
 static int
 obj_read(struct vos_cont *cont, const struct vos_oid *oid, struct vos_krec *obj)
 {

@@ -1,6 +1,7 @@
 /*
- * A small file is a dkey with two akeys, its inode and its data. A tree for them would be a quarter
- * of its metadata, and two more pages to read. So the dkey's record points to both.
+ * Stores a dkey with two akeys without a tree (vos_pair.h). A small file is a dkey with two akeys,
+ * its inode and its data. A tree for them would be a quarter of its metadata, and two more pages to
+ * read. So the dkey's record points to both.
  */
 #include "store/vos/index/vos_pair.h"
 

@@ -1,7 +1,8 @@
 /*
- * A lookup starts over after each page that it misses. Over n cold segments that would take n * n
- * steps. So after a few misses the lookup resumes where it was, only to bring the pages in, and
- * then runs once more from the start.
+ * Avoids quadratic cost in lookups of arrays that are not in memory. A lookup normally starts over
+ * after each page miss, which takes n * n steps for n missing pages. So after a few misses it
+ * resumes where it was, only to load the remaining pages. It then runs once more from the start to
+ * get its result.
  */
 #ifndef STORE_VOS_RESUME_H
 #define STORE_VOS_RESUME_H
@@ -11,19 +12,22 @@
 enum { VOS_RESUME_MISSES = 4 };
 
 struct vos_walk_pos {
-	uint32_t extent; /* counts those that the lookup was asked for */
+	uint32_t extent; /* the index among the extents that were asked for */
 	uint64_t idx;
 };
 
-/* All zero at first. */
+/* The state of one lookup. Initialize it with zeros. */
 struct vos_resume {
-	struct vos_walk_pos from;    /* the lookup leaves out what comes before */
-	struct vos_walk_pos reached; /* it sets this as it goes */
+	struct vos_walk_pos from;    /* the lookup skips everything before this */
+	struct vos_walk_pos reached; /* the lookup records its progress here */
 	uint32_t miss_nr;
-	bool done; /* pages may be evicted meanwhile, so it resumes in one pass only */
+	/* The pass that loads pages is over. There is only one, because pages may be evicted
+	 * again. */
+	bool done;
 };
 
-/* As heap_retry(). */
+/* Like heap_retry(): load the missing page, and return true if the caller must repeat the
+ * lookup. */
 static inline bool co_fn
 vos_resume_retry(struct heap *heap, struct vos_resume *r, int *rc)
 {

@@ -1,5 +1,6 @@
 /*
- * Stamps: see vos_stamp.h.
+ * Writes and checks stamps, which reveal files of a pool that are from different times
+ * (vos_stamp.h).
  *
  * A new stamp goes to one block of the data device, then to the heap, and then to the other block.
  * After any crash one of the blocks therefore has the heap's stamp. After all three steps neither
@@ -14,7 +15,8 @@
 #include "store/vos/integrity/vos_stamp_format.h"
 #include "store/vos/vos_internal.h"
 
-/* It shares the page of the root record, which is pinned. */
+/* Return the heap's stamp record. It is in the page of the root record, which is always in
+ * memory. */
 static struct vos_stamp_df *
 record_of(struct heap *heap)
 {
@@ -70,7 +72,8 @@ block_off(const struct vos_stamp_df *df, uint32_t slot)
 
 /* --- checking --- */
 
-/* A block that cannot be read proves nothing, and must not cost the whole pool. */
+/* Check that one of the data device's two blocks has the heap's stamp. An unreadable block passes,
+ * because a read error must not make the whole pool unusable. */
 static int co_fn
 data_check(struct vos_pool *pool, const struct vos_stamp_df *df)
 {
@@ -115,7 +118,7 @@ vos_stamp_check(struct vos_pool *pool, uint64_t least)
 struct stamping {
 	struct vos_pool *pool;
 	struct vos_stamp_df df;
-	struct space_ext reserved; /* by the first stamp of the data device */
+	struct space_ext reserved; /* newly reserved blocks, if the data device had no stamp */
 };
 
 static int co_fn
@@ -138,7 +141,8 @@ block_write(struct stamping *s, uint32_t slot)
 	return rc;
 }
 
-/* Without room the heap is stamped alone, and the next stamp tries again. */
+/* Reserve the data device's two blocks for stamps. If there is no space, only the heap is stamped,
+ * and the next stamp tries again. */
 static int co_fn
 blocks_reserve(struct stamping *s)
 {

@@ -1,7 +1,8 @@
 /*
- * Stamps show whether the files of a pool are from the same moment, and how recent that is.
+ * A stamp is an increasing number that is stored in both the heap and the data device of a pool. It
+ * reveals when one of those files has been replaced by an older copy.
  *
- * The owner stamps the pool soon after it has changed, and keeps the result elsewhere.
+ * The engine stamps the pool soon after each change, and also keeps the stamp outside the pool.
  * vos_pool_open() fails with -DER_CSUM if the data device has another stamp than the heap, or if
  * the stamp is below vos_pool_conf.stamp.
  */
@@ -24,8 +25,10 @@ void vos_pool_on_change(struct vos_pool *pool, void (*fn)(void *arg), void *arg)
 struct heap_tx;
 /* Store the first stamp, in the transaction that makes the root record. */
 int vos_stamp_init(struct heap_tx *tx, uint64_t stamp);
+/* Check the stamps of a pool that is being opened. -DER_CSUM: they disagree, or are below
+ * `least`. */
 int co_fn vos_stamp_check(struct vos_pool *pool, uint64_t least);
-/* Returns the number of blocks that the stamp takes. */
+/* Return the number of data blocks that hold the stamp, and in *ret_blk the first of them. */
 uint32_t vos_stamp_blocks(const struct vos_pool *pool, uint64_t *ret_blk);
 
 #endif

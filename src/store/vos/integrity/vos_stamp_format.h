@@ -1,8 +1,8 @@
 /*
- * Bytes of a pool's stamp (vos_stamp.c). All little-endian. Zeros mean that it has no stamp.
+ * Bytes of a pool's stamp (vos_stamp.c). All little-endian. Zeros mean that the pool has no stamp.
  *
- * The record ends the heap's root area. It names two adjacent blocks of the data device, each of
- * which begins with a vos_stamp_block_df.
+ * A vos_stamp_df is stored at the end of the heap's root area. It names two adjacent blocks of the
+ * data device, each of which begins with a vos_stamp_block_df.
  */
 #ifndef STORE_VOS_STAMP_FORMAT_H
 #define STORE_VOS_STAMP_FORMAT_H

@@ -18,20 +18,21 @@
 
 #include "store/vos/io/vos_scan.h"
 
-enum { DESCENT_COST = 16 }; /* in keys that are passed over */
+enum { DESCENT_COST = 16 }; /* entering a dkey costs as much as passing over so many keys */
 
 struct walk {
 	struct vos_cont *cont;
 	const struct vos_diff *diff;
 	int64_t budget;
-	bool paused; /* by the budget or the caller */
+	bool paused; /* the budget is used up, or the caller has said stop */
 	bool past_only;
 
 	struct vos_oid oid;
 	enum vos_diff_depth depth;
-	bool obj_punched; /* in (lo, hi] */
+	bool obj_punched; /* the object was punched in (lo, hi] */
 
-	bool differs, whole; /* the dkey */
+	/* Whether the present dkey differs, and whether all of it counts as different. */
+	bool differs, whole;
 	uint32_t recx_nr;
 	daos_recx_t recxs[VOS_DIFF_RECX_MAX];
 };
@@ -57,7 +58,8 @@ is_between(const struct walk *w, uint64_t epoch)
 	return epoch > w->diff->lo && epoch <= w->diff->hi;
 }
 
-/* A dkey is never interrupted, so only the levels above akeys obey the budget. */
+/* Take the next key that may differ. The work on a dkey is never interrupted, so only the levels
+ * above akeys obey the budget. */
 static int
 next_take(const struct vos_change *c, void *arg)
 {
@@ -92,7 +94,8 @@ next_take(const struct vos_change *c, void *arg)
 	return n->kind == VOS_LIST_OBJ ? 1 : vos_keybuf_set(&n->buf, c->key, c->key_len);
 }
 
-/* Move the anchor behind that key, or in front of that shard. */
+/* Find the next key that may differ. The anchor moves behind that key, or in front of it if it is a
+ * shard. */
 static int co_fn
 next_find(struct next *n, const daos_key_t *dkey, struct vos_anchor *anchor)
 {
@@ -136,7 +139,8 @@ exists(const struct walk *w, const daos_key_t *dkey, uint64_t epoch, bool *ret_e
 
 /* --- one dkey --- */
 
-/* Beyond VOS_DIFF_RECX_MAX extents, the last one grows to cover the others. */
+/* Add an extent to the differences. Beyond VOS_DIFF_RECX_MAX extents, the last one grows to cover
+ * the others. */
 static void
 recx_add(struct walk *w, daos_recx_t recx)
 {
@@ -227,7 +231,8 @@ report(struct walk *w, const daos_key_t *dkey)
 	return rc < 0 ? rc : 0;
 }
 
-/* An object that came and went between the snapshots has left only its punches. */
+/* Find out whether the object came and went between the snapshots. It has then left only its
+ * punches. */
 static int co_fn
 obj_is_transient(const struct walk *w, bool *ret_transient)
 {

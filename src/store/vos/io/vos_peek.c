@@ -1,6 +1,7 @@
 /*
- * vos_peek(): a scan (vos_scan.h) that reads a value from the record of its dkey, without the
- * search by name with which a fetch begins.
+ * Implements vos_peek() and vos_sample(). They list dkeys together with the first bytes of one
+ * value each. The scan (vos_scan.h) reads a value from the record of its dkey, without the search
+ * by name with which a fetch begins.
  *
  * The way from a dkey to its value leads through four places of the heap, and hashed keys are not
  * in the order of their places. So the scan takes each step for a group of dkeys at once, and the
@@ -15,8 +16,10 @@
 #include "store/vos/io/vos_scan.h"
 
 enum {
-	GROUP_MAX = 32,     /* dkeys */
-	RECORD_USUAL = 256, /* bytes of the lines that a folded record with an inode touches */
+	GROUP_MAX = 32, /* dkeys */
+	/* The bytes of the cache lines that a folded record with an inode touches. So many are
+	 * prefetched. */
+	RECORD_USUAL = 256,
 };
 
 struct peeker {
@@ -25,9 +28,9 @@ struct peeker {
 	uint64_t len;
 	vos_peek_fn_t fn;
 	void *arg;
-	struct vos_ord hidden; /* by the punches of the object */
+	struct vos_ord hidden; /* versions below this are hidden by the object's punches */
 	uint64_t akey_hash[2];
-	uint32_t left_nr; /* of a sample */
+	uint32_t left_nr; /* the keys that vos_sample() has yet to visit */
 	double share;
 	/* The group, which lasts for one turn at most: its dkeys, and for each the record that
 	 * probably has the value, or 0. */
@@ -97,8 +100,8 @@ guess_take(struct peeker *p, uint64_t dkey)
 	return p->guesses[p->group_next++];
 }
 
-/* The usual case: the guess is right, its record is folded, and it has one checksum at most.
- * Otherwise *ret_data is left alone. */
+/* Get the value in the usual case: the guess is right, its record is folded, and it has one
+ * checksum at most. Otherwise *ret_data is left alone. */
 static int
 folded_get(const struct peeker *p, uint64_t guess, struct vos_ord hidden, const uint8_t **ret_data)
 {
@@ -126,7 +129,8 @@ folded_get(const struct peeker *p, uint64_t guess, struct vos_ord hidden, const 
 	return 0;
 }
 
-/* The version's records, if they lie in the heap and agree with their checksums. */
+/* Point *ret_data to the version's records, if they lie in the heap and agree with their
+ * checksums. */
 static int
 data_get(struct vos_cont *cont, const struct vos_seg *seg, const struct vos_ver_df *ver,
 	 const uint8_t **ret_data)
@@ -152,7 +156,8 @@ data_get(struct vos_cont *cont, const struct vos_seg *seg, const struct vos_ver_
 	return 0;
 }
 
-/* Leaves *ret_data alone if the value is not of the simple kind. */
+/* Point *ret_data to the first bytes of the dkey's value. It is left alone unless they are one
+ * version of an array of bytes in the heap. */
 static int
 value_get(const struct peeker *p, const struct vos_krec *dkey, uint64_t guess,
 	  const uint8_t **ret_data)
@@ -184,7 +189,8 @@ value_get(const struct peeker *p, const struct vos_krec *dkey, uint64_t guess,
 	return data_get(p->scan.cont, &seg, &ver, ret_data);
 }
 
-/* A dkey with a visible value is visible. */
+/* Show one dkey to the caller. A dkey with a visible value is visible, so only the others need that
+ * check. */
 static int
 peek_key(struct vos_scan *s, const struct vos_key *key, enum vos_key_kind kind, uint64_t off)
 {

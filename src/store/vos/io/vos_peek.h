@@ -12,8 +12,8 @@
 typedef int (*vos_peek_fn_t)(const struct vos_entry *entry, const uint8_t *data, void *arg);
 int co_fn vos_peek(struct vos_cont *cont, const struct vos_list *list, uint64_t len,
 		   struct vos_anchor *anchor, vos_peek_fn_t fn, void *arg);
-/* The same for the first key_nr hashed dkeys, punched ones included. *ret_share estimates which
- * fraction of all dkeys they are; it is above 0. */
+/* Like vos_peek(), for only the first key_nr dkeys in hash order, punched ones included. *ret_share
+ * estimates which fraction of all dkeys they are. It is above 0. */
 int co_fn vos_sample(struct vos_cont *cont, const struct vos_list *list, uint64_t len,
 		     uint32_t key_nr, vos_peek_fn_t fn, void *arg, double *ret_share);
 

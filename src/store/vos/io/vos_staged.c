@@ -1,4 +1,7 @@
-/* Staged updates: see vos_staged.h. */
+/*
+ * Keeps a pool's staged updates, whose data is written but not yet in any index, and drops the
+ * oldest when their blocks are needed (vos_staged.h).
+ */
 #include "store/vos/vos_staged.h"
 
 #include "store/vos/io/vos_update.h"

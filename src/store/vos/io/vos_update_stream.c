@@ -1,7 +1,8 @@
 /*
- * A large update is received in slices. Each goes to the device as soon as it is there, and the
- * checksums are compared while the last ones are being written. No index names the blocks before
- * the update ends, so wrong data or a crash leaves nothing behind.
+ * Writes a large update while it is still arriving (vos_stream.h). The update is received in
+ * slices. Each goes to the device as soon as it is there, and the checksums are compared while the
+ * last ones are being written. No index names the blocks before the update ends, so wrong data or a
+ * crash leaves nothing behind.
  */
 #include "store/vos/vos_stream.h"
 
@@ -13,7 +14,7 @@
 enum {
 	SLICE_BYTES = 1 << 20,
 	SLICE_IOV_MAX = SLICE_BYTES / SPACE_BLOCK,
-	RECEIVING_MAX = 4, /* slices */
+	RECEIVING_MAX = 4, /* the most slices that are being received at once */
 };
 
 struct stream {
@@ -96,7 +97,8 @@ vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg)
 	co_yield(); /* the last write starts at the end of this turn */
 	if (s.rc == 0)
 		error_note(&s, vos_update_check(up));
-	/* After a failed write the update's end writes everything, and reports the error. */
+	/* If a write has failed, vos_update_end() writes everything again, and reports any
+	 * error. */
 	up->written = co_group_join(&slices) == 0 && s.rc == 0;
 	for (uint32_t i = 0; up->written && i < up->view_nr; i++)
 		if (up->views[i].own == NULL)

@@ -1,6 +1,6 @@
 /*
- * The usage counters of a container and of its projects (vos_charge.h), and the one walk that
- * counts the entries of a container that is older than its counters.
+ * Keeps the usage counters of a container and of its projects (vos_charge.h). If a container is
+ * older than its counters, one walk counts its directory entries.
  *
  * The walk goes by object id and by the hash of the dkey, and stores its position. A change before
  * that position is counted when it happens, and any other when the walk gets there. So writers
@@ -59,7 +59,8 @@ vos_usage_destroy(struct vos_tx *t, bool *ret_done)
 
 /* --- projects --- */
 
-/* What an object had before the counters were there was never added. */
+/* Add a change to a counter, without going below zero. What an object had before the counters
+ * existed was never added. */
 static uint64_t
 add(uint64_t sum, int64_t change)
 {
@@ -196,7 +197,8 @@ vos_entries_watch(struct vos_pool *pool, vos_entry_fn fn, void *arg)
 	pool->watch.arg = arg;
 }
 
-/* Without memory the watcher misses the change. */
+/* Note a change for the pool's watcher, which hears of it when the transaction ends. Without memory
+ * the watcher misses the change. */
 static void
 entry_note(struct vos_entry_watch *w, const struct vos_oid *oid, int64_t nr)
 {
@@ -260,7 +262,8 @@ vos_entries_forget(struct vos_tx *t, const struct vos_oid *oid)
 
 /* --- the walk --- */
 
-/* Count from df->next_hash on. *budget 0: the object is not done, and next_hash says where. */
+/* Count an object's entries from df->next_hash on. If *budget is 0 afterwards, the object is not
+ * done, and next_hash says where to go on. */
 static int
 count_object(struct vos_tx *t, struct vos_usage_df *df, const struct vos_oid *oid, uint64_t obj,
 	     uint32_t *budget)
@@ -309,7 +312,7 @@ count_objects(struct vos_tx *t, struct vos_usage_df *df, struct btree_cursor *cu
 			return rc != 0 ? rc : -DER_CSUM;
 		vos_oid_decode(key.buf, &oid);
 		if (daos_obj_id2type(oid.id) != DAOS_OT_MULTI_HASHED)
-			return -DER_NONEXIST; /* that type comes first */
+			return -DER_NONEXIST; /* objects of that type come first, so all are done */
 		if (memcmp(df->next_obj, key.buf, VOS_OID_KEY) != 0) {
 			memcpy(df->next_obj, key.buf, VOS_OID_KEY);
 			memset(df->next_hash, 0, sizeof(df->next_hash));

@@ -3,6 +3,10 @@
  *
  * Code that changes an object does so between vos_charge_begin() and vos_charge_end(). Code that
  * may change whether a dkey counts as an entry also calls vos_entry_counts() before and after.
+ *
+ * A project is a directory tree with its own usage (base/ids/usage.h). A stray is a shard that a
+ * rebuild is copying to this target, and that does not count here yet. scm is the metadata tier,
+ * and nvme the bulk tier.
  */
 #ifndef STORE_VOS_CHARGE_H
 #define STORE_VOS_CHARGE_H
@@ -13,17 +17,19 @@
 struct vos_charge {
 	uint32_t project; /* 0: there is no project to charge */
 	bool stray;
-	int64_t scm, blk; /* what the transaction had taken at the beginning */
+	int64_t scm, blk; /* the transaction's bytes and blocks before the change */
 };
 
 int vos_project_add(struct vos_tx *t, uint32_t project, int64_t scm, int64_t nvme, int64_t entries);
 
-/* Is this shard a stray? This and the next two functions of vos_strays.c are only for pools with
- * strays. */
+/* Tell whether this shard is a stray. Call this and the next two functions (vos_strays.c) only if
+ * pool->strays is set. */
 bool vos_strays_has(const struct vos_cont *cont, const struct vos_oid *oid);
+/* Add to what the strays use. It takes effect if vos_strays_tx_end() reports a commit. */
 void vos_strays_add(struct vos_cont *cont, uint32_t project, int64_t scm, int64_t nvme,
 		    int64_t entries);
 void vos_strays_tx_end(struct vos_pool *pool, bool committed);
+/* Subtract what the strays use from an account's usage. */
 void vos_strays_deduct(const struct vos_pool *pool, const uuid_t cont, uint32_t project,
 		       struct vos_usage *usage);
 
@@ -81,12 +87,15 @@ vos_has_entries(const struct vos_cont_df *df, const struct vos_oid *oid)
 	return df->usage != 0 && usage_is_directory(oid->id) && oid->shard != UINT32_MAX;
 }
 
+/* Tell whether the shard's entries count for the whole container. Stand-ins, which only count a
+ * file for its user's quota, do not, except in an older count. */
 static inline bool
 vos_counts_for_container(const struct vos_usage_df *df, const struct vos_oid *oid)
 {
 	return !df->omits_stand_ins || !usage_is_stand_ins(oid->id);
 }
 
+/* Return what one replica of an entry counts, so that all replicas add up to ENTRY_UNIT. */
 static inline int64_t
 vos_entry_weight(const struct vos_oid *oid)
 {
@@ -96,10 +105,13 @@ vos_entry_weight(const struct vos_oid *oid)
 }
 
 /*
- * Does the dkey at this offset (0: there is none) count? It does if it holds something that is
- * newer than its own punches. A punch of the object is ignored, because its effect on many dkeys
- * cannot be counted at once; they stop counting when they are dropped. Returns an error or one of
- * these.
+ * Results of vos_entry_counts() and vos_entry_find(), which tell whether a dkey counts as a
+ * directory entry. The first takes the dkey's offset, or 0 if there is none. Both can also return
+ * an error.
+ *
+ * A dkey counts if it holds something that is newer than its own punches. A punch of the object is
+ * ignored, because its effect on many dkeys cannot be counted at once. They stop counting when they
+ * are dropped.
  */
 enum {
 	VOS_ENTRY_NO,
@@ -108,15 +120,17 @@ enum {
 };
 int vos_entry_counts(struct heap *heap, uint64_t dkey);
 int vos_entry_find(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *name);
-/* Update the count of entries. was and is are the results of those two functions; an error among
- * them is returned. */
+/* Update the count of entries. was and is are the results of vos_entry_counts() before and after
+ * the change. If one of them is an error, that is returned. */
 int vos_entry_changed(struct vos_tx *t, const struct vos_oid *oid, const struct vos_key *name,
 		      int was, int is);
+/* If the transaction has committed, report its entries to the callback of vos_entries_watch(). */
 void vos_entries_tx_end(const struct vos_tx *t, bool committed);
 /* Start the count over, because it cannot be trusted any more. */
 int vos_entries_forget(struct vos_tx *t, const struct vos_oid *oid);
 
-/* Create and destroy the record of a container. While *ret_done is false, call again. */
+/* Create and destroy a container's usage record. Repeat vos_usage_destroy() until *ret_done is
+ * true. */
 int vos_usage_create(struct vos_tx *t, uint64_t cont_off, bool empty);
 int vos_usage_destroy(struct vos_tx *t, bool *ret_done);
 

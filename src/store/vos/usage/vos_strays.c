@@ -1,6 +1,7 @@
 /*
- * What a rebuild has copied here, and the layout still has elsewhere. The stored counters include
- * it; readers of the usage get them without it. These sums are only in memory.
+ * Keeps strays out of the reported usage. A stray is a shard that a rebuild has copied here, while
+ * the layout still has it on another target. The stored counters include the strays. This file sums
+ * them up in memory, so that readers of the usage can subtract them.
  */
 #include "store/vos/usage/vos_charge.h"
 
@@ -12,11 +13,11 @@ struct amounts {
 };
 
 struct sum {
-	struct hnode node; /* first */
+	struct hnode node; /* must be the first member */
 	uuid_t cont;
 	uint32_t project;
 	struct amounts committed, pending;
-	struct list link; /* while the running transaction has added to pending */
+	struct list link; /* in `pending`, while the running transaction has changed it */
 };
 
 struct vos_strays {
@@ -85,7 +86,8 @@ vos_strays_has(const struct vos_cont *cont, const struct vos_oid *oid)
 	return !vos_is_beside(oid) && s->is_stray(s->arg, cont->pool, cont->uuid, oid);
 }
 
-/* Without memory the change counts like any other. */
+/* Add a change of a stray to its account's sum. Without memory, the change counts as ordinary
+ * usage. */
 static void
 sum_add(struct vos_cont *cont, uint32_t project, struct amounts change)
 {
@@ -116,7 +118,7 @@ vos_strays_add(struct vos_cont *cont, uint32_t project, int64_t scm, int64_t nvm
 		sum_add(cont, project, (struct amounts){scm, nvme, entries});
 }
 
-/* A stray may be older than the sums. */
+/* A sum can fall below 0, because a stray may have been written before the sums began. */
 static int64_t
 at_least_0(int64_t x)
 {

@@ -35,7 +35,8 @@ vos_usage_note(struct vos_cont *cont, uint32_t project)
 	atomic_store(n->changed, true);
 }
 
-/* The first project from *project on, or with 0 the container. -DER_NONEXIST: there is none. */
+/* Read the usage of the first project from *project on, and set *project to its number. With 0,
+ * read that of the whole container. -DER_NONEXIST: there is none. */
 static int
 usage_read(struct vos_pool *pool, const uuid_t uuid, uint32_t *project, struct vos_usage *ret)
 {

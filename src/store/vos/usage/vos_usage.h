@@ -19,25 +19,30 @@ struct vos_usage {
 	bool uncounted;   /* entries is too low until vos_usage_count() has ended */
 };
 
-/* Do one bounded step of counting the entries that a container had before. A container that has
- * counted stand-ins for itself is counted again, and its users are uncounted until then. */
+/* Do one bounded step of counting the directory entries that a container had before its pool kept
+ * counters. A container whose total includes stand-ins (server/quota/README.md) is also counted
+ * again, and the projects of its users are `uncounted` until that has ended. */
 int co_fn vos_usage_count(struct vos_pool *pool, const uuid_t cont, bool *ret_more);
 
-/* project 0 is the whole container, with its projects. Must not yield. */
+/* Receives the usage of one account. Project 0 is the whole container, including its projects. Must
+ * not yield. */
 typedef int (*vos_usage_fn)(const uuid_t cont, uint32_t project, const struct vos_usage *usage,
 			    void *arg);
-/* Tell of everything that uses space. */
+/* Call fn for every container and project of the pool. */
 int co_fn vos_usage_list(struct vos_pool *pool, vos_usage_fn fn, void *arg);
 /*
- * Tell of what may have changed since the last call, and set *changed at the next change.
- * -DER_STALE: that is not known, as in the first call; the caller goes on with vos_usage_list().
+ * Call fn for the accounts that may have changed since the last call, and set *changed at the next
+ * change. -DER_STALE: the changes are not known, as in the first call, so the caller must use
+ * vos_usage_list().
  */
 int co_fn vos_usage_changes(struct vos_pool *pool, _Atomic bool *changed, vos_usage_fn fn,
 			    void *arg);
 
 /*
- * From now on, what the objects take for which is_stray() is true is left out of the usage. That
- * lasts until the pool is closed, or another layout is named. is_stray() must not yield.
+ * Strays are shards that a rebuild is copying to this target, and that do not count here yet. After
+ * vos_strays_watch(), the usage omits what is written to the shards for which is_stray() is true.
+ * That lasts until the pool is closed, vos_strays_forget() is called, or a call names another
+ * version of the layout. is_stray() must not yield.
  */
 typedef bool (*vos_stray_fn)(void *arg, const struct vos_pool *pool, const uuid_t cont,
 			     const struct vos_oid *oid);

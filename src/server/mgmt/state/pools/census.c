@@ -17,7 +17,8 @@
 #include "base/compare.h"
 #include "server/mgmt/state/must.h"
 
-/* The targets are in the order of their ranks, unless an extension has added a lower rank. */
+/* Return the index of a rank's first target. The targets are in the order of their ranks, unless an
+ * extension has added a lower rank. */
 static uint32_t
 first_of(const struct st_pool *pool, uint32_t rank)
 {
@@ -99,7 +100,8 @@ is_wanted(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_NEW || t->goal == TGT_ROLE_IN;
 }
 
-/* Release 9 did not record a choice, but a value below the pool's first default shows one. */
+/* Release 9 did not record that an administrator had chosen the rd_fac, but a value below the
+ * pool's first default shows that. */
 uint32_t
 state_pool_rd_fac_due(const struct state *st, const struct st_pool *pool)
 {

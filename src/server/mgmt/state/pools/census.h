@@ -19,7 +19,8 @@ enum census_unit {
 	BY_DOMAIN, /* as in placement: a rank without a path is a domain of its own */
 	BY_PATH,   /* all ranks without a path count as one */
 };
-/* Count the units that have a target or a gap which passes the test. NULL passes all. */
+/* Count the units that have a target or a gap which passes the test. A gap is a further record of a
+ * target (cluster/map/rule.h). If test is NULL, all pass. */
 uint32_t state_census(const struct state *st, const struct st_pool *pool, enum census_unit unit,
 		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
 

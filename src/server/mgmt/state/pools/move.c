@@ -1,4 +1,7 @@
-/* Makes all changes of a pool's move (move.h), and converts it to its stored form. */
+/*
+ * Makes all changes to the record of a pool's rebuild (move.h), and converts that record to and
+ * from its stored form.
+ */
 #include "server/mgmt/state/pools/move.h"
 
 #include <sys/param.h>

@@ -1,5 +1,8 @@
-/* A pool's move: the phase and progress of its rebuild. Only move.c writes these fields, and its
- * table says which phases may follow each other. state_rebuild.c decides when they change. */
+/*
+ * The replicated record of a pool's rebuild to other targets, which the code calls a move
+ * (server/rebuild/README.md). Only move.c writes these fields, and its table says which phases may
+ * follow each other. state_rebuild.c decides when they change.
+ */
 #ifndef MGMT_STATE_MOVE_H
 #define MGMT_STATE_MOVE_H
 
@@ -9,7 +12,7 @@
 /* The rebuild of a pool that is under way, or the last one. */
 struct st_move {
 	uint32_t phase;     /* enum move_phase, never MOVE_WAIT */
-	uint64_t copied_to; /* these six as in struct map_move */
+	uint64_t copied_to; /* this and the next five are as in struct map_move */
 	uint32_t begin_ver;
 	uint32_t layout_ver;
 	uint32_t loss_ver;
@@ -17,14 +20,17 @@ struct st_move {
 	uint32_t partial_fac[2];
 	uint32_t kept_ver;        /* as in struct map_move */
 	uint32_t rest, goal_rest; /* likewise */
-	uint32_t stride;          /* parts that an extension or renewal moves at a time; 0: all */
-	uint32_t part_end;        /* of the last RULE_BATCH of this rebuild */
-	uint32_t goal_width;      /* the width that the sources have found for the goal so far */
-	uint64_t begin_ms;        /* wall clock */
-	uint64_t step_ms;         /* when its last phase ended, or it was stopped; 0: unknown */
-	bool stopped;             /* by an administrator */
-	bool renewal_requested;   /* by dmg pool upgrade */
-	int status; /* not 0: it has failed, and no other begins until something changes */
+	/* How many buckets of groups an extension or renewal moves in one batch. 0: all. */
+	uint32_t stride;
+	uint32_t part_end;   /* where the last RULE_BATCH of this rebuild ends */
+	uint32_t goal_width; /* the widest group that the sources have found for the goal so far */
+	uint64_t begin_ms;   /* wall clock */
+	uint64_t step_ms;    /* when its last phase ended, or it was stopped; 0: unknown */
+	bool stopped;        /* by an administrator */
+	bool renewal_requested; /* by dmg pool upgrade */
+	/* If not 0, the rebuild has failed with this error, and no other begins until something
+	 * changes. */
+	int status;
 	uint64_t obj_nr, rec_nr, bytes;
 	bool illegal_step; /* a phase has followed one that cannot precede it; not stored */
 };
@@ -35,15 +41,17 @@ void st_move_begin(struct st_move *m, uint32_t map_version, uint64_t now_ms);
 void st_move_report(struct st_move *m, const Ms__MoveStep *step, uint64_t now_ms);
 /* Enter a phase. After an illegal one, state_check() fails. The first MOVE_COPY sets kept_ver. */
 void st_move_enter(struct st_move *m, uint32_t phase, uint32_t map_version);
-/* The shards of a batch, or all, have their new owners from this map version on. */
+/* Record that the shards of a batch, or all shards, have their new owners from this map version
+ * on. */
 void st_move_switched(struct st_move *m, uint32_t map_version);
-/* Show this move as a continuation of `done`, with the start time and counters of that. */
+/* Make this rebuild appear as a continuation of `done`, by taking over its start time and
+ * counters. */
 void st_move_continue(struct st_move *m, const struct st_move *done);
 void st_move_stop(struct st_move *m, bool stop, uint64_t now_ms);
 void st_move_fail(struct st_move *m, int rc);
 /* Allow the next rebuild after a failure. */
 void st_move_retry(struct st_move *m);
-/* The copies that the new owners have so far are of no use to a later attempt. */
+/* Record that a later attempt cannot reuse the copies that the new owners have made so far. */
 void st_move_forget_copies(struct st_move *m);
 void st_move_forget_time(struct st_move *m);
 /* Make the engines load the pool's losses again. */

@@ -21,8 +21,8 @@ tiers_each(struct tiers size, uint32_t nr)
 	return nr > 0 ? (struct tiers){size.scm / nr, size.nvme / nr} : size;
 }
 
-/* Split the bytes of one target. The bulk tier gets what exceeds the largest metadata tier, unless
- * the ratio leaves it nothing. */
+/* Split the bytes of one target between the two tiers. The bulk tier also gets what exceeds the
+ * largest possible metadata tier, unless scm_ratio gives it nothing at all. */
 struct tiers tiers_split(uint64_t bytes, double scm_ratio);
 /* Round a target's tiers down to whole MiB. */
 struct tiers tiers_round(struct tiers size);

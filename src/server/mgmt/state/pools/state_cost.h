@@ -18,7 +18,8 @@ struct loss_question {
 
 /* What a container can lose. These are flags, and a higher one is worse. */
 enum loss_cost {
-	COST_AT_RISK = 1, /* more than the other flags say, if the targets in doubt are lost */
+	/* It would lose more than the other flags say, if the targets in doubt are lost too. */
+	COST_AT_RISK = 1,
 	/* recent writes, because some groups are rolled back to older copies */
 	COST_RECENT = 2,
 	COST_UNPROTECTED = 4, /* its data without redundancy */

@@ -38,8 +38,9 @@ has_to_leave(const void *set, const struct st_target *t)
 	return target_set_has(set, t) && !map_role_keeps(t->leave);
 }
 
-/* An administrator also uses an exclusion to end the wait for an older copy, or for the good copy
- * of a corrupt value. Such an exclusion must be final at once. */
+/* Returns true if an exclusion in this pool may stay pending. An administrator also uses an
+ * exclusion to end the wait for an older copy, or for the good copy of a corrupt value. Such an
+ * exclusion must be final at once. */
 static bool
 may_defer(const struct st_pool *pool)
 {

@@ -2,11 +2,12 @@
  * Enumerates the possible groups of a container (state_groups.h). state_cost.c, away.c and the
  * health check call it when a count of fault domains is too coarse.
  *
- * 1. affected_find() picks the affected targets. Neighbours with the same history count as one. 2.
- *    subset_visit() takes each subset of them that lies in different fault domains as one group,
- *    with each tolerance that the container's classes can have. 3. place_possible() replays the
- *    pool's departures and rules for that group, as it does for real ones. The caller's function
- *    then sees which members are vacant, and which record counts for each.
+ * 1. affected_find() picks the affected targets. Neighbours with the same history count as one.
+ * 2. subset_visit() takes each subset of them that lies in different fault domains as one group,
+ *    with each tolerance that the container's classes can have.
+ * 3. place_possible() replays the pool's departures and rules for that group, as it does for real
+ *    ones. The caller's function then sees which members are vacant, and which record counts for
+ *    each.
  */
 #define LOG_FACILITY "mgmt"
 

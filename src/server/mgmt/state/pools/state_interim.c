@@ -44,8 +44,8 @@ state_interim_replaces(const struct st_pool *pool, const struct st_target *t)
 	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == INTERIM_REPLACED;
 }
 
-/* Tell whether the target serves a few groups early, while a gap continues its resync. Most new
- * shards would then belong to that gap, so the target still counts as absent. */
+/* Tell whether the target serves a few groups early, while a gap (cluster/map/rule.h) continues its
+ * resync. Most new shards would then belong to that gap, so the target still counts as absent. */
 static bool
 resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 {
@@ -91,7 +91,7 @@ struct survey {
 	bool awaited;        /* some target blocks the ordinary rebuild */
 	bool impossible;     /* the engines could not tell from the map which groups may move */
 	bool has_last_copy;  /* a member has a last copy, so no target may leave */
-	uint32_t stuck_fseq; /* the last failure that has outlasted rebuild_delay */
+	uint32_t stuck_fseq; /* the latest fseq of a failure that has outlasted rebuild_delay */
 };
 
 static struct survey
@@ -119,9 +119,9 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 	return s;
 }
 
-/* Decide whether an interim rebuild waits for the target or replaces it. It replaces one that is
- * due to leave, and one that is stuck: it would leave but for a last copy, or its resync cannot go
- * on. */
+/* Decide whether an interim rebuild waits for the target or replaces it. It replaces a target that
+ * is due to leave, or that is stuck. A target is stuck if only some member's last copy keeps it
+ * from leaving, or if its resync cannot go on. */
 static enum interim_reason
 reason_for(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {

@@ -1,7 +1,7 @@
 /*
- * Interim rebuilds. An ordinary rebuild waits until every target is up to date or leaves. An
- * interim rebuild replaces the failed targets meanwhile, in the groups that are available without
- * the absent targets. It changes no role. See server/rebuild/README.md, "Interim rebuilds".
+ * Interim rebuilds. An ordinary rebuild cannot finish until every target is up to date or leaves.
+ * An interim rebuild replaces the failed targets meanwhile, in the groups that are available
+ * without the absent targets. It changes no role. See server/rebuild/README.md, "Interim rebuilds".
  */
 #ifndef MGMT_STATE_INTERIM_H
 #define MGMT_STATE_INTERIM_H
@@ -9,8 +9,8 @@
 #include "server/mgmt/state/state.h"
 #include "cluster/map/interim.h"
 
-/* The end key of the batch that has all remaining groups. A batch of an extension has
- * UINT32_MAX. */
+/* The end key of a batch that has all remaining groups (map_batch_key()). It is below UINT32_MAX,
+ * which a batch of an extension has. */
 #define INTERIM_LAST_BATCH (UINT32_MAX - 1)
 
 bool state_interim_runs(const struct st_pool *pool);

@@ -65,7 +65,8 @@ is_in(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && !t->entering;
 }
 
-/* A recalled former owner only replaces a member, so it fills no vacancy of a narrow pool. */
+/* Returns true if the target can supply a further member of a group. A recalled former owner only
+ * replaces a member, so it fills no vacancy of a narrow pool. */
 static bool
 adds_member(const void *arg, const struct st_target *t)
 {

@@ -13,11 +13,12 @@ struct pool_map;
 /* Return the pool's layout as a map, or NULL unless the pool places by racks. The caller releases
  * it with pool_map_put(). */
 struct pool_map *state_racks_layout(const struct state *st, const struct st_pool *pool);
-/* Tell whether a renewal with these seats would make a narrow class wide. */
+/* Tell whether moving the pool to these seats (cluster/map/seat.h) would make some object class
+ * unable to survive the loss of a rack. */
 bool state_racks_widened_by(const struct state *st, const struct st_pool *pool,
 			    struct map_seats next);
-/* Are the targets that pass the test in one rack, without which the container's redundant objects
- * can go on? */
+/* Tell whether the targets that pass the test are all in one rack, and the container's redundant
+ * objects can do without that rack. */
 bool state_rack_tolerates(const struct state *st, const struct st_cont *cont,
 			  bool (*test)(const void *arg, const struct st_target *t),
 			  const void *arg);

@@ -1,7 +1,8 @@
 /*
  * The interface of the files that plan rebuilds, order resyncs and give up targets. These functions
  * read and change only the replicated state, so every replica computes the same result.
- * server/rebuild/README.md describes the protocol and its terms.
+ * server/rebuild/README.md describes the protocol and its terms. A gap is a further record of a
+ * returned target, for the groups whose resync has to wait. These functions treat it like a target.
  */
 #ifndef MGMT_STATE_REBUILD_H
 #define MGMT_STATE_REBUILD_H
@@ -55,7 +56,7 @@ st_target_absent(const struct st_target *t)
 	return (t->role == TGT_ROLE_IN || t->lacks_from != 0) && t->state != TGT_ST_UPIN;
 }
 
-/* The same as a test for state_census() and the like. */
+/* st_target_absent() as a callback for state_census() and the like. */
 static inline bool
 st_any_absent(const void *arg, const struct st_target *t)
 {
@@ -127,12 +128,13 @@ st_target_blocks_rebuild(const struct st_target *t)
 
 /* --- away.c --- */
 
-/* What MS_CMD_CAUGHT_UP reports about a rank's resync. BLOCKED means that it needs a target that is
- * down. SLOW comes from the leader, when groups have waited for the resync for too long. */
+/* What MS_CMD_CAUGHT_UP reports about a rank's resync. RESYNC_BLOCKED means that the resync needs a
+ * target that is down. RESYNC_SLOW comes from the leader, when groups have waited for the resync
+ * for too long. */
 enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
 
 /* Let a rank whose resync is slow serve the groups in which it has missed nothing, and resync the
- * others as a gap. -DER_STALE: there are none. */
+ * others as a gap. -DER_STALE: it has no such groups. */
 int state_rank_serve_early(struct state *st, struct st_pool *pool, uint32_t rank);
 
 /* Mark the set down, whatever the pool's self_heal says. lacks_from is an estimate. The caller must
@@ -156,10 +158,10 @@ void state_map_version_per_target(const struct state *st, struct st_pool *pool,
 void state_rebuild_plan(const struct state *st, struct st_pool *pool, bool restart);
 /* Which targets may get the role that an administrator asks for. */
 struct goal_scope {
-	bool none_missing; /* all, because no target with shards is down or leaves */
+	bool none_missing; /* all targets, because none with shards is down or leaves */
 	bool rejoins;      /* those that are wanted in the layout */
 	bool extends;      /* the new ones */
-	bool drains_wait;  /* no member, because an extension goes first */
+	bool drains_wait;  /* no target that is being drained, because an extension goes first */
 };
 /* Choose only the goals, which is the second half of state_rebuild_plan(). */
 void state_goals_plan(const struct state *st, struct st_pool *pool, bool restart);
@@ -177,8 +179,9 @@ const struct st_target *state_rebuild_root_blocker(const struct st_pool *pool);
 bool state_rebuild_may_rejoin(const struct st_pool *pool);
 /* Tell whether an extension that has run out of space can go on in smaller batches. */
 bool state_extension_may_split(const struct st_pool *pool);
-/* A renewal to these seats lets failed targets go first, unless the pool moves in batches already
- * and the seats give their shards to other ranks. Those may have the only room for them. */
+/* Tell whether a renewal to these seats must wait until the failed targets are replaced. It need
+ * not if the pool moves in batches already, and the seats give the failed targets' shards to other
+ * ranks. Those ranks may have the only room for them. */
 bool state_renewal_waits(const struct st_pool *pool, struct map_seats next);
 /* Return how many buckets an extension or renewal is moving, or 0 if the move cannot be divided. A
  * drain cannot, because it comes with the last batch. */

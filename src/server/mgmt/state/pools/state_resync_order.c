@@ -482,7 +482,8 @@ next_failure_fseq(const struct st_pool *pool, const struct st_target *back)
 
 /* Placement keeps the PARTIAL members that failed last. If nothing was written between two
  * failures, their order does not matter. So a returned target swaps places with one that is still
- * down, and the groups that waited for the latter become available. */
+ * down, and the groups that waited for the latter become available. Returns false if there is no
+ * later failure to swap with. */
 static bool
 partial_swap_order(struct st_pool *pool, const struct st_target *back)
 {

@@ -9,7 +9,8 @@
 
 #include "server/mgmt/state/state.h"
 
-/* A rule belongs to a finished departure, or with out_seq 0 to the next one. */
+/* A departure is a change of roles by which targets leave the layout. A rule belongs to a finished
+ * departure, or with out_seq 0 to the next one. */
 enum rules_age { RULES_PAST, RULES_NEXT };
 enum { RULE_ANY = 0 };
 
@@ -21,8 +22,8 @@ st_target_rejoins(const struct st_target *t)
 }
 
 bool state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age);
-/* Tell whether a RULE_SKIP has left a group with a vacant member. Within a batch it does not,
- * because the member stays on its target there. */
+/* Tell whether a RULE_SKIP has left a group with a vacant member. A RULE_SKIP within a batch does
+ * not, because the member stays on its target there. */
 bool state_rules_leave_vacant(const struct st_pool *pool);
 /* Add a rule for the next departure. It merges with the last rule if that is for the preceding
  * targets. */
@@ -42,15 +43,15 @@ uint32_t state_gap_number(const struct st_pool *pool);
 /* Return a waiting gap of the same target that lacks the same writes, so that it can take further
  * groups. NULL: there is none. */
 struct st_target *state_gap_to_share(const struct st_pool *pool, const struct st_target *t);
-/* Move the waiting groups of the record with this index into such a gap, or else into a new gap
- * with this number. */
+/* Move the waiting groups of the record with this index into the gap that state_gap_to_share()
+ * finds, or else into a new gap with this number. */
 void state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap);
 /* Split off a new gap that takes over the resync of the target with this index. */
 void state_gap_resyncing(struct st_pool *pool, uint32_t idx, uint32_t gap);
 /* Save the record of each target that is about to be reintegrated as a gap, because groups that
  * stay in an earlier layout still need it. */
 void state_gaps_rejoin(struct st_pool *pool, uint32_t in_seq);
-/* Remove the gaps that have resynced, and their rules with the last one. */
+/* Remove the gaps that have resynced. When none is left, remove the rules about gaps too. */
 void state_gaps_close(struct st_pool *pool);
 
 #endif

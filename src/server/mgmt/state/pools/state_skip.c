@@ -9,7 +9,8 @@
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_rule.h"
 
-enum { SINGLE_MAX = 32 }; /* rules for single groups; each rule slows placement */
+/* The most rules for single groups. Each rule slows placement down. */
+enum { SINGLE_MAX = 32 };
 
 /* Beyond SINGLE_MAX groups, an existing rule is widened instead. Many corrupt groups mostly share
  * one bad device, so the rule then covers all groups with the ranks that these have in common. One

@@ -73,7 +73,9 @@ struct st_target {
 	uint32_t id;
 	uint32_t rank;
 	uint32_t index;
-	uint32_t gap; /* not 0: this record is a gap of the target, with this number */
+	/* If not 0, this is the number of a gap: a further record of the target, for the groups
+	 * whose resync has to wait. */
+	uint32_t gap;
 
 	enum target_state state; /* UPIN, DOWN or UP */
 	enum target_storage storage;
@@ -90,13 +92,15 @@ struct st_target {
 	/* Not 0: it is a recalled former owner. The map shows this role, while `role` is IN. */
 	enum target_role recalled;
 	uint32_t in_ver, in_seq, out_seq; /* when it was added and left, as in Mgmt.Target */
-	/* an extension has given it only some of its groups so far */
+	/* An extension has given it only some of its groups so far. */
 	bool entering;
 
 	/* The other fields describe the time for which it is absent. */
-	uint32_t fseq;          /* its place in the order of failures: a map version */
-	uint32_t up_ver;        /* map version at which its resync began */
-	uint32_t decided_fseq;  /* the latest failure that its turn to resync allows for */
+	uint32_t fseq;   /* its place in the order of failures: a map version */
+	uint32_t up_ver; /* map version at which its resync began */
+	/* The latest failure (an fseq) that was taken into account when its turn to resync was
+	 * decided. */
+	uint32_t decided_fseq;
 	uint64_t lacks_from;    /* the first epoch that it may have missed; 0: none; 1: all */
 	bool lacks_unsure;      /* lacks_from is an estimate, which the rank corrects on return */
 	uint64_t copy_to;       /* its copy has all writes up to this epoch; 0: it has no copy */
@@ -159,8 +163,8 @@ struct st_target st_target_initial(uint32_t id, uint32_t rank, uint32_t index);
 struct st_target st_target_added(uint32_t id, uint32_t rank, uint32_t index, uint32_t in_ver);
 /* Return a copy of the record as the gap with this number (cluster/map/rule.h). */
 struct st_target st_target_gap(const struct st_target *t, uint32_t gap, uint32_t in_seq);
-/* Return the record of target n of a run in an engine's pool map, for a recovery of the service.
- * What the map does not say comes from the older record, which may be NULL. */
+/* Return the record of target n in a run of targets of an engine's pool map, for a recovery of the
+ * service. What the map does not say comes from the older record, which may be NULL. */
 struct st_target st_target_from_map(const struct st_target *old, const Mgmt__Target *run,
 				    uint32_t n, uint64_t now_ms);
 
@@ -188,8 +192,9 @@ void st_target_reorder(struct st_target *t, uint32_t fseq);
 void st_target_set_decided(struct st_target *t, uint32_t fseq);
 /* End its wait for later failures, if it waits, and have its place decided again. */
 void st_target_wake(struct st_target *t);
-/* These keep the confirmations of its absence (cluster/map/absence.h). At first no group has
- * written without it. After they are forgotten, it may have missed any write. */
+/* These three record the confirmations of the target's absence, which say that groups may have
+ * written without it (cluster/map/absence.h). After _begin(), no group has. After _forget(), it may
+ * have missed any write. */
 void st_target_confirmations_begin(struct st_target *t);
 void st_target_confirm(struct st_target *t, uint32_t tolerated, uint32_t map_version);
 void st_target_confirmations_forget(struct st_target *t);

@@ -1,7 +1,7 @@
 /*
  * Stores the entries of the history in the replicated state, within a fixed size, as commands bring
  * them. Each entry is in one list by age, and in the queue of its caller, so that one busy caller
- * cannot push out the entries of the others. README.md says which ones are dropped.
+ * cannot push out the entries of the others. ../../history/README.md says which ones are dropped.
  */
 #include "server/mgmt/state/records/history.h"
 
@@ -15,7 +15,7 @@
 
 /* The entries of one caller. A queue exists while it has entries. */
 struct st_change_queue {
-	uuid_t key; /* first: uvec */
+	uuid_t key; /* first, as the key of a uvec */
 	struct list changes;
 	uint32_t bytes, weight;
 };
@@ -132,6 +132,8 @@ state_history_restore(struct state *st, const History__Entry *entry)
 	return 0;
 }
 
+/* Choose the entry to drop: the oldest one if it is older than HISTORY_RECENT_DAYS, and otherwise
+ * the oldest of the largest queue. */
 static struct st_change *
 least_wanted(const struct st_history *h, const struct st_change *newest)
 {

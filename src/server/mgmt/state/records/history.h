@@ -1,16 +1,20 @@
-/* The entries of the history in the replicated state. Nothing here does I/O or yields. */
+/*
+ * The history of administrative changes, as the replicated state stores it
+ * (../../history/README.md). Nothing here does I/O or yields.
+ */
 #ifndef MGMT_HISTORY_STORE_H
 #define MGMT_HISTORY_STORE_H
 
 #include "proto/history.pb-c.h"
 #include "server/mgmt/state/state.h"
 
-/* All replicas must drop the same entries, so other values need a new feature. */
+/* The bounds of the history. All replicas must drop the same entries, so changing a value needs a
+ * new feature. */
 enum {
 	HISTORY_BYTES = 2 << 20,
-	HISTORY_QUEUE_BYTES = 128 << 10,
-	HISTORY_ADMIN_WEIGHT = 4, /* an administrator's queue may be so many times as large */
-	HISTORY_RECENT_DAYS = 90,
+	HISTORY_QUEUE_BYTES = 128 << 10, /* for the entries of one caller */
+	HISTORY_ADMIN_WEIGHT = 4, /* an administrator's queue may be this many times as large */
+	HISTORY_RECENT_DAYS = 90, /* when the history is full, older entries go first */
 };
 
 struct st_change {
@@ -19,12 +23,13 @@ struct st_change {
 	struct st_change_queue *queue;
 	uint64_t id, time_ms;
 	int status;
-	bool provisional;
+	bool provisional; /* the request has no result yet */
 	uint32_t len;
 	uint8_t packed[]; /* History.Entry */
 };
 
-/* Returns whether the history has this entry already, or its result. */
+/* Tell whether the history has this entry already, or an entry with the result of the same
+ * request. */
 bool state_history_has(const struct state *st, const History__Entry *entry);
 /* Adds a new entry, and drops old ones to stay within the bounds. -DER_NOMEM. */
 int state_history_add(struct state *st, const History__Entry *entry);

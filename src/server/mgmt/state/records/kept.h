@@ -1,4 +1,7 @@
-/* Destroyed containers that the state keeps, and protected ones. Nothing here does I/O. */
+/*
+ * Destroyed containers that are kept for an undelete (../../undelete/README.md), and containers
+ * that the property `protect` guards against being destroyed. Nothing here does I/O.
+ */
 #ifndef MGMT_UNDELETE_KEPT_H
 #define MGMT_UNDELETE_KEPT_H
 
@@ -8,7 +11,8 @@
 /* Marks a container without handles as destroyed, and frees its label. -DER_NOMEM. */
 int state_cont_keep(struct state *st, struct st_cont *cont, const char *user, uint64_t destroyed_ms,
 		    uint64_t until_ms);
-/* Returns whether name is its label, its uuid, or a uuid that its label stands for. */
+/* Tell whether `name` is the container's label, its uuid, or a uuid that its label stands for
+ * (proto/cont_alias.h). */
 bool state_cont_is_named(const struct st_cont *cont, const char *name);
 /* Finds the destroyed container of that name and owner; owner NULL accepts any. -DER_NONEXIST;
  * -DER_NO_PERM: only others own one; -DER_MISMATCH: there are several. */

@@ -1,4 +1,7 @@
-/* Keeps the records of the keys, and finds the serials on pool handles. */
+/*
+ * Finds and restores the records of agents' and administrators' keys, and tells which keys have
+ * used a pool handle (keys.h).
+ */
 #include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -66,7 +66,7 @@ is_of_user(const struct st_limit *row, const char *user)
 }
 
 /* The search begins at a hash of the name, so that a user who returns mostly gets the same number.
- * Users who have left make gaps, so the row may also lie behind a free number. */
+ * Removed users leave free numbers, so the user's row may also lie beyond a free one. */
 bool
 limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_project)
 {

@@ -9,10 +9,10 @@ struct st_limit {
 	uint32_t kind; /* enum quota_kind */
 	uint32_t project;
 	char *name;
-	char *user;                 /* for whom a project counts as well, or NULL */
+	char *user;                 /* the user for whom a project also counts, or NULL */
 	uint64_t of[QUOTA_UNIT_NR]; /* as in Quota.Limit */
-	/* Of a user's own project, and not replicated: when the leader last gave its number to a
-	 * client, or 0, or one of the following. */
+	/* Only for a user's own project, and not replicated: when the leader last gave the
+	 * project's number to a client. It can also be 0, or one of the two values below. */
 	uint64_t told_ns;
 };
 #define TOLD_BY_COMMAND UINT64_MAX       /* the leader has not noted a time yet */
@@ -21,8 +21,8 @@ struct st_limit {
 /* Find a limit, or return NULL. name identifies a user or group, and project a project. */
 struct st_limit *limits_find(const struct st_limits *l, uint32_t kind, uint32_t project,
 			     const char *name);
-/* Get what applies, with the pool's default; 0 is no limit. Returns whether the default gave
- * one. */
+/* Get the limits that apply, including the pool's default for users. 0 means no limit. Returns
+ * whether the default supplied one of them. */
 bool limits_of(const struct st_limits *l, uint32_t kind, uint32_t project, const char *name,
 	       uint64_t ret[QUOTA_UNIT_NR]);
 /* Tell whether the row is a user's own project, which counts what that user has created. Such a row
@@ -37,10 +37,10 @@ limit_is_users(const struct st_limit *limit)
 bool limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_project);
 /* Tell whether the container has the property user_directories, or has charged users under it. */
 bool cont_has_users(const struct st_cont *cont);
-/* Tell whether the container counts for its owner. One of root's does not once it counts for its
- * users, because the pool's default limit would then apply to all of them together. */
+/* Tell whether the container counts for its owner. A container of root's does not if it counts for
+ * its users, because the pool's default limit would then apply to all of them together. */
 bool cont_counts_for_owner(const struct st_cont *cont);
-/* NULL: there is no memory. user may be empty. */
+/* Add a limit, or return NULL without memory. user may be empty. */
 struct st_limit *limit_add(struct st_limits *l, uint32_t kind, uint32_t project, const char *name,
 			   const char *user);
 void limit_remove(struct st_limits *l, struct st_limit *limit);
