@@ -24,8 +24,9 @@ enum { GROUPS_MAX = 1024, XATTRS_BYTES_MAX = 16 << 20 };
 
 /* --- the owner and the mode --- */
 
-/* Only root gives files away, to owners that its user namespace maps. group_member() needs more
- * stack than a coroutine has. */
+/* Replace the owner and group in *st by those that this process can give a file. Only root gives
+ * files away, and only to owners that its user namespace maps. group_member() is not used, because
+ * it needs more stack than a coroutine has. */
 static void
 local_owner_fit(struct stat *st)
 {
@@ -40,7 +41,8 @@ local_owner_fit(struct stat *st)
 		st->st_gid = getegid();
 }
 
-/* A set-id bit stays only with its id, and another group gets no more than everybody has. */
+/* A set-id bit is kept only if the copy keeps that owner or group. If the copy gets another group,
+ * that group gets no more rights than everybody has. */
 struct stat
 attrs_wanted(const struct attr_pair *p)
 {
@@ -64,7 +66,8 @@ attrs_wanted(const struct attr_pair *p)
 	return st;
 }
 
-/* What has lost its mode in a backup may have been private. */
+/* If a backup has not kept an entry's mode, the entry may have been private. So only a plain copy
+ * gives such an entry the default mode. */
 mode_t
 attrs_first_mode(const struct attr_pair *p, const struct fs_node *parent, mode_t own)
 {
@@ -95,7 +98,8 @@ attrs_match(const struct attr_pair *p, const struct stat *now)
 
 /* --- extended attributes --- */
 
-/* Others describe the file's place in its own file system, such as its stripes or its label. */
+/* Is this extended attribute copied? The others describe the file's place in its own file system,
+ * such as its stripes or its SELinux label. */
 static bool
 xattr_travels(const char *name)
 {
@@ -110,7 +114,8 @@ xattr_travels(const char *name)
 	       strchr(name, '.') == NULL;
 }
 
-/* Setting an ACL sets the mode, so it must not say more than the mode that the copy gets. */
+/* Make an ACL agree with the mode that the copy gets. Setting an ACL also sets the mode, so the ACL
+ * must not grant more. */
 static void
 acl_fit(uint8_t *acl, size_t size, mode_t mode)
 {
@@ -125,8 +130,9 @@ acl_fit(uint8_t *acl, size_t size, mode_t mode)
 	v[nr - 1].e_perm = htole16(mode & 7);
 }
 
-/* Append the extended attributes that a copy with this mode gets of a node. ENOTSUP: the node
- * cannot tell. A restore in place gives back a link together with the files beneath it. */
+/* Append to `to` those extended attributes of a node that a copy with this mode gets. Returns
+ * ENOTSUP if the node cannot list them. A link to a container that would hide files is left out,
+ * except by a restore in place, which gives back both the link and the files beneath it. */
 static int
 xattrs_read(const struct attr_pair *p, const struct fs_node *node, mode_t mode, struct codec_wr *to)
 {
@@ -188,7 +194,8 @@ xattr_is_withheld(const struct attr_pair *p, const struct xattr *x)
 	return strcmp(x->name, CAPABILITY_XATTR) == 0 && privileges_are_withheld(p);
 }
 
-/* A plain copy removes no link to a container. */
+/* Must this attribute of the copy be removed, because the source lacks it? A plain copy removes no
+ * link to a container. */
 static bool
 xattr_is_extra(const struct attr_pair *p, const struct xattr *x, const struct codec_wr *wanted)
 {
@@ -262,7 +269,8 @@ attrs_take(const struct attr_pair *p, struct fs_file *f)
 	return rc == ENOTSUP ? 0 : rc;
 }
 
-/* What a file system or a user's rights rule out, unlike a failure. */
+/* Does the error mean that the file system or the user's rights rule the step out, rather than that
+ * something has failed? */
 static bool
 is_refusal(int err)
 {
@@ -270,7 +278,7 @@ is_refusal(int err)
 	       err == ERANGE;
 }
 
-/* Without its ACL, an entry's mode must give nobody more than the ACL did. */
+/* Reduce *mode so that, without the ACL, it gives nobody more than the ACL did. */
 static void
 acl_fold(const struct xattr *acl, mode_t *mode)
 {
@@ -310,8 +318,8 @@ xattr_set(const struct attr_pair *p, const struct xattr *x, mode_t *mode)
 	return is_refusal(rc) ? 0 : rc;
 }
 
-/* Remove the extended attributes that only the copy has, but for a label of the destination's own.
- */
+/* Remove the extended attributes that only the copy has. A security label that the destination does
+ * not let us remove stays. */
 static int
 xattrs_prune(const struct attr_pair *p, const struct fs_file *f)
 {

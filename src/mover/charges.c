@@ -1,6 +1,6 @@
 /*
- * The quotas of users, in a copy that root makes. Root puts back what the users have had, so a
- * quota that is lower by now must not leave them with a part of it.
+ * Letting root's copy exceed the quotas of users. Root puts back what the users have had, so a
+ * quota that has been lowered since must not leave them with only a part of their files.
  */
 #include <unistd.h>
 
@@ -22,6 +22,7 @@ fs_may_be_shared(const struct fs *fs)
 	return fs_is_shared(fs) || (fs_can(fs).has_account && fs_uid(fs) == 0);
 }
 
+/* May this copy go beyond the quotas of the destination's users? */
 static bool
 may_exceed(const struct copy *c, bool restores)
 {
@@ -56,8 +57,8 @@ limits_at_most_a_user(const Quota__Usage *u, void *arg)
 	return u->limit->kind == QUOTA_USER || (u->limit->bytes | u->limit->files) == 0;
 }
 
-/* An engine has one allowance for all the quotas of an account. The owner's can therefore be
- * exceeded only if there is no other. */
+/* An engine has one allowance for all the quotas of an account. So the quota of the container's
+ * owner can be exceeded only if no quotas but those of users exist. */
 void
 charges_permit(const struct copy *c, bool restores)
 {

@@ -29,7 +29,8 @@ struct clone {
 	struct mover *mover;
 	struct ui *ui; /* the mover's */
 	struct side src, dst;
-	char temp[64];      /* label of the unfinished container, name of our snapshot */
+	/* The label of the unfinished container, which is also the name of our snapshot. */
+	char temp[64];
 	daos_epoch_t epoch; /* of the snapshot; 0: there is none yet */
 	bool own_snapshot;
 	json_t *settings;
@@ -127,7 +128,8 @@ leftovers_remove(struct clone *c)
 
 /* --- the new container --- */
 
-/* The properties that belong to the objects. Ask after the snapshot, which then has no newer id. */
+/* Get the properties that describe the objects, and an ACL for the owner alone. Call this after
+ * taking the snapshot, so that the snapshot has no id beyond DAOS_PROP_CO_ALLOCED_OID. */
 static int
 object_props(struct clone *c, daos_prop_t **ret)
 {
@@ -187,9 +189,12 @@ container_create(struct clone *c)
 	return ui_fail_der(c->ui, rc, "failed to create %s", c->dst.text);
 }
 
-/* An older copy of an orphan may name the array of a live file. The clone has no record of the
- * loss, so its first sweep would free that array. Older containers have their orphans in the
- * superblock. */
+/*
+ * Is this the record of an orphan, a file that has lost its name and is still to be freed? These
+ * are not cloned after a loss, because an outdated record may name the array of a live file. The
+ * clone would not know of the loss, and its first sweep would free that array. Older containers
+ * have their orphans in the superblock.
+ */
 static bool
 is_orphan(daos_obj_id_t oid, const daos_key_t *dkey)
 {
@@ -279,8 +284,8 @@ may_charge_users(struct clone *c, bool *ret_may)
 	return rc == -DER_NO_PERM ? 0 : rc;
 }
 
-/* The ids of the objects have the numbers that the source has given its users. This comes last, so
- * that no user's quota stops the clone. */
+/* Give the clone the source's users under the same numbers, because the ids of the objects contain
+ * those numbers. This comes last, so that no user's quota stops the clone. */
 static int
 users_copy(struct clone *c)
 {

@@ -1,4 +1,7 @@
-/* --dry-run and --check: what a copy does with an entry if it must not write. */
+/*
+ * --dry-run and --check: comparing an entry with its copy and reporting the differences, instead of
+ * writing.
+ */
 #include <errno.h>
 
 #include "mover/copy.h"
@@ -31,7 +34,8 @@ attrs_check(const struct attr_pair *p)
 	return rc == EBADMSG ? 0 : rc;
 }
 
-/* EBADMSG: they differ. It leaves both open, but links only for a move. */
+/* Compare the type, size and contents of an entry with its copy. Returns EBADMSG if they differ.
+ * Both stay open in *pair, but symbolic links are opened only for a move. */
 static int
 contents_compare(struct file_pair *pair, const struct stat *there, const char *target)
 {

@@ -13,7 +13,8 @@
 #include "toolkit/target/links.h"
 #include "mover/copy_run.h"
 
-enum { FAR_THREAD_FILES = 4 * FS_LANE_NR }; /* a lane has a call, a file and its directory */
+/* Descriptors per thread: a lane has a call, a file and its directory. */
+enum { FAR_THREAD_FILES = 4 * FS_LANE_NR };
 
 /* --- the container's settings --- */
 
@@ -77,7 +78,8 @@ settings_load(struct run *r, const char *file, json_t **ret)
 	    *ret == NULL ? error.text : "it has no properties");
 }
 
-/* The properties and defaults of the container that a backup was made from replace any others. */
+/* Add the settings that the manifest has recorded, which are those of the container that the backup
+ * was made from. They replace any others. */
 static json_t *
 settings_recorded(struct manifest *m, json_t *settings)
 {
@@ -292,7 +294,7 @@ summary(struct run *r)
 	return 0;
 }
 
-/* A mount remembers for a while that the names did not exist. */
+/* Make the mount look the new names up again. It remembers for a while that they did not exist. */
 static void
 mount_refresh(const struct run *r)
 {
@@ -363,7 +365,9 @@ copy_resolve(struct run *r)
 	return rc;
 }
 
-/* A snapshot has only what the mounts cover. Otherwise the kernel shows their files. */
+/* Open the source, and decide about the mounts below it. A snapshot has only the files that those
+ * mounts cover, so they are left out. Without a snapshot the copy reads through the kernel, which
+ * shows their files. */
 static int
 source_side_open(struct run *r)
 {
@@ -386,7 +390,8 @@ source_side_open(struct run *r)
 	return 0;
 }
 
-/* Only the kernel can write into a mount. One that the source has no name for does not matter. */
+/* Write through the kernel if the copy reaches a mount below the destination, because only the
+ * kernel can write into it. A mount whose name the source lacks does not matter. */
 static void
 destination_mounts_take(struct run *r)
 {

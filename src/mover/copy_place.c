@@ -84,7 +84,8 @@ run_dst_fail(struct run *r, int err)
 			  dirname(words));
 }
 
-/* Keys that are limited to an empty prefix cannot ask whether its name is that of an object. */
+/* Open the destination as a prefix of a bucket, without asking whether it exists. Access keys that
+ * are limited to an empty prefix may not ask whether an object has its name. */
 static int
 prefix_open(struct run *r)
 {
@@ -110,7 +111,8 @@ file_place(struct run *r)
 	return is_source(r, dir, r->top.only_dst_name) ? refuse_same(r) : 0;
 }
 
-/* A source without a name is known by its inode, so that no other copy takes over its marker. */
+/* Make the name of the marker file from that of the source. For a source without a name its
+ * container and inode are used, so that no other copy takes over its marker. */
 static const char *
 marker_name(const struct run *r, char marker[TEMP_NAME_SIZE])
 {
@@ -132,7 +134,8 @@ marker_create(struct run *r)
 	return fs_create(&r->top.dir.dst, marker_name(r, r->marker), S_IFREG | 0600, &file);
 }
 
-/* The destination appears together with its marker. Another part may be faster. */
+/* Create the destination under a temporary name and rename it, so that it appears together with its
+ * marker. Another part may be faster. */
 static int
 marked_create(struct run *r, const struct fs_node *parent, const char *name)
 {
@@ -215,7 +218,8 @@ dir_place(struct run *r)
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
 }
 
-/* The directories above what is restored may be gone too. They get their old modes and owners. */
+/* Create the directories above what is restored, if they are gone too. They get their old modes and
+ * owners. */
 static int
 parents_restore(struct run *r)
 {
@@ -269,8 +273,9 @@ restored_dir_place(struct run *r)
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
 }
 
-/* A restore gives its top the attributes of the source unless that is in use. The mode tells the
- * other parts and a later run that it was empty. */
+/* Decide whether a restore gives its top directory the attributes of the source. It does unless the
+ * directory is in use. An empty one gets UNFINISHED_MODE, which tells the other parts and a later
+ * run that it was empty. */
 static void
 top_claim(struct run *r)
 {

@@ -1,4 +1,7 @@
-/* One run of daos filesystem copy or restore. */
+/*
+ * The state of one run of `daos filesystem copy` or `restore`, which copy.c, copy_source.c and
+ * copy_place.c share. The top is the directory that receives the copy.
+ */
 #ifndef MOVER_COPY_RUN_H
 #define MOVER_COPY_RUN_H
 
@@ -12,18 +15,20 @@ struct run {
 	struct copy copy;
 	struct copy_top top;
 	struct fs_entry source;
-	char name[NAME_MAX + 1];     /* of the source as typed; "" if its contents are meant */
-	char marker[TEMP_NAME_SIZE]; /* "" if the top has none */
-	bool top_is_copy;            /* and so gets the attributes of the source */
+	char name[NAME_MAX + 1]; /* the source's last name as typed; "" if its contents are meant */
+	char marker[TEMP_NAME_SIZE]; /* the name of the marker file in the top; "" if it has none */
+	bool top_is_copy;            /* the top is the source's copy, and so gets its attributes */
 	char src_text[PATH_MAX];
 	const char *snap; /* of the source; NULL: none */
 	char url[PATH_MAX];
 	bool restores;
 	bool incomplete; /* the source is a backup whose last run did not complete */
-	bool holds_backups, holds_incomplete; /* below the source's top */
-	bool unverified;                      /* it is a backup without a manifest for this user */
+	/* There are backups below the source's top; an incomplete one. */
+	bool holds_backups, holds_incomplete;
+	bool unverified;      /* the source is a backup whose manifest this user cannot use */
 	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
-	/* With --snap of versions: that backup, and the length of its top's path. */
+	/* With --snap for a source that keeps versions, such as a bucket: the state of that backup,
+	 * and the length of its top's path. */
 	struct backup_state earlier;
 	size_t earlier_len;
 	uint64_t version; /* a hash of the name of the backup that is the source, or 0 */

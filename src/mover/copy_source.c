@@ -12,7 +12,8 @@
 	SUSPECT_TEXT                                                                               \
 	", so this copy may be wrong; check the files that were renamed or have hard links"
 
-/* The root of a container has no name, and neither has "dir/.". */
+/* Find the name that the source gets in a destination directory. The root of a container has no
+ * name, and neither has "dir/.". */
 static void
 source_name(struct run *r)
 {
@@ -52,7 +53,8 @@ record_at(struct manifest *m, const char *path, const char *end, struct record *
 	return found;
 }
 
-/* Verify the copy with the manifest of the backup in top. Returns a notice if there is none. */
+/* Open the manifest of the backup in `top`, with which the copy is verified. Returns a notice for
+ * the user if that is not possible, and otherwise NULL. */
 static const char *
 manifest_take(struct copy *c, const struct fs_node *top, const struct backup_state *s)
 {
@@ -69,7 +71,8 @@ manifest_take(struct copy *c, const struct fs_node *top, const struct backup_sta
 	return NULL;
 }
 
-/* path leads from the top of the backup to the source. */
+/* Open the manifest and find the record of the source in it. `path` leads from the top of the
+ * backup to the source. */
 static void
 top_record_take(struct run *r, const struct fs_node *top, const struct backup_state *s,
 		const char *path)
@@ -84,7 +87,8 @@ top_record_take(struct run *r, const struct fs_node *top, const struct backup_st
 		r->record.type = 0;
 }
 
-/* A source can hold another backup. Only the outer manifest then knows all that was stored. */
+/* If the backup lies inside another backup, use the outer one. That happens when the outer one's
+ * source held a backup. Only the outer manifest then knows all that was stored. */
 static void
 outer_prefer(const struct run *r, char path[PATH_MAX], struct fs_node *top,
 	     struct backup_state *state)
@@ -129,7 +133,8 @@ snapshot_is_named(const struct run *r, const char *name)
 	return is;
 }
 
-/* A bind can show a part of a backup, whose top only another mount shows. */
+/* Is the source a bind mount of a part of a backup? The top of that backup is then visible only
+ * through another mount. */
 static bool
 origin_is_in_backup(const struct run *r)
 {
@@ -145,7 +150,8 @@ origin_is_in_backup(const struct run *r)
 	return rc == 0 || rc == EUCLEAN;
 }
 
-/* A backup writes into a mount inside its destination only where its source has that name. */
+/* Is the source in a mount inside the backup, without being part of the backup? A backup writes
+ * into such a mount only where its own source has that name. */
 static bool
 mount_is_apart(const struct run *r, const char *path, const struct fs_node *top,
 	       const struct backup_state *s)
@@ -161,7 +167,8 @@ mount_is_apart(const struct run *r, const char *path, const struct fs_node *top,
 	return is;
 }
 
-/* Is the source a backup, or inside one? The top of a backup stands for its contents. */
+/* Find out whether the source is a backup or inside one, and set the copy up for that. Naming the
+ * top of a backup as the source means its contents. */
 static int
 backup_notice(struct run *r)
 {
@@ -309,7 +316,8 @@ run_snapshot_open(struct run *r, const char *name)
 	return rc != 0 ? rc : side_links_check(r->ui, &r->src, &r->src.fs, NULL, r->restores);
 }
 
-/* A restore takes a symbolic link itself, and not what it leads to. */
+/* Is this a restore of a symbolic link? A restore takes the link itself, and not what it leads
+ * to. */
 static bool
 restores_link(struct run *r)
 {

@@ -1,6 +1,7 @@
 /*
- * The data of one file. Lanes take its blocks in order. A long file also gets a second thread, so
- * that the network stays busy while the first waits for the kernel.
+ * Copying, comparing and checksumming the data of one file. Several lanes (coroutines) take its
+ * blocks in order. A long file also gets a second thread, so that the network stays busy while the
+ * first waits for the kernel.
  *
  * An extended attribute of the unfinished copy records now and then how far it is durable, and
  * which version of the source it was made from. A later run goes on from there.
@@ -17,13 +18,14 @@
 #define RESUME_XATTR "user.daos-copy.resume" /* "INODE SIZE SECONDS.NANOSECONDS OFFSET" */
 
 enum {
-	RECORD_BYTES = 64 << 20, /* from one record to the next */
+	RECORD_BYTES = 64 << 20, /* the data between two records of how far the copy is */
 	SECOND_THREAD_BYTES = 64 << 20,
 	BLOCK_LANES_MAX = 16, /* with another system all lanes work, because they mostly wait */
 	BLOCK_MAX_BYTES = 8 << 20,
 	PAGE_BYTES = 4096,
 	HOLE_MIN_BYTES = 64 << 10, /* between data; fewer zeros are not worth another write */
-	SEEK_RATIO = 256,          /* of a file's size to its data */
+	/* A container is asked for holes only if the file's size is this many times its data. */
+	SEEK_RATIO = 256,
 	RESUME_TEXT_SIZE = 128,
 };
 
@@ -32,10 +34,10 @@ struct pass {
 	struct file_pair *pair;
 	int (*block_fn)(struct pass *p, struct fs_range block);
 	uint64_t block_bytes, lane_bytes;
-	uint32_t lane_nr;             /* of both threads */
-	bool records;                 /* how far it is */
-	const struct fs_patch *patch; /* not NULL: only its ranges */
-	_Atomic bool has_met_zeros;   /* a whole block of them */
+	uint32_t lane_nr;             /* the lanes of both threads together */
+	bool records;                 /* the pass records how far it has got */
+	const struct fs_patch *patch; /* if not NULL, only its ranges are visited */
+	_Atomic bool has_met_zeros;   /* a whole block of zeros has been read */
 
 	pthread_mutex_t lock; /* guards the rest, and pair's step and passed_bytes */
 	uint64_t next_off, range_idx;
@@ -65,7 +67,7 @@ may_have_holes(const struct file_pair *pair)
 	       (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE < size_of(pair);
 }
 
-/* Keeps the first error. */
+/* Record an error and its step, unless there is one already. Returns rc. */
 static int
 failed(struct pass *p, const char *step, int rc)
 {
@@ -115,7 +117,8 @@ data_resume_off(const struct file_pair *pair)
 	return off < size_of(pair) ? off : 0;
 }
 
-/* Without extended attributes, a later run begins the file again. */
+/* Sync the copy, and record in its extended attribute that it is durable up to `off`. Where that
+ * cannot be set, a later run begins the file again. */
 static void
 resume_record(struct pass *p, uint64_t off)
 {
@@ -134,7 +137,7 @@ resume_record(struct pass *p, uint64_t off)
 	pthread_mutex_unlock(&p->lock);
 }
 
-/* The offset for the caller to record now, or 0. */
+/* Returns the offset that the caller is to record now, or 0 if no record is due. */
 static uint64_t
 record_due_locked(struct pass *p)
 {
@@ -151,7 +154,8 @@ record_due_locked(struct pass *p)
 
 /* --- blocks --- */
 
-/* In a container, seeking takes more requests than reading a block or a short hole. */
+/* Find the first data at or after `off`, or return `off` if asking is not worth it. In a container,
+ * seeking takes more requests than reading a block or a short hole. */
 static uint64_t
 next_data(const struct pass *p, const struct fs_node *file, uint64_t off)
 {
@@ -310,7 +314,7 @@ wanted_end_locked(struct pass *p)
 	return p->next_off;
 }
 
-/* Its length is 0 at the end and after an error. */
+/* Take the next block for a lane. Its length is 0 at the end of the file and after an error. */
 static struct fs_range
 block_take(struct pass *p, uint32_t lane)
 {
@@ -392,7 +396,8 @@ pass_run(struct pass *p)
 	return p->rc;
 }
 
-/* A container takes whole chunks best, above all erasure-coded ones. */
+/* Choose the size of the blocks. A container takes whole chunks best, above all erasure-coded
+ * ones. */
 static uint64_t
 block_bytes_of(const struct file_pair *pair)
 {

@@ -16,7 +16,7 @@ struct view {
 	daos_epoch_t epoch;
 	struct fs fs;
 	struct fs_node top;
-	char *dir; /* the last one whose permissions were checked */
+	char *dir; /* the last directory whose permissions were checked */
 	bool may_list;
 };
 
@@ -160,7 +160,8 @@ row_add(struct differ *d, const char *what, const struct dfs_change *c)
 	d->each(d->mover, &change);
 }
 
-/* Editors save a file by giving its name to a new one. */
+/* Are this change and the next the removal and the creation of one name? They are shown as one
+ * change, because editors save a file by giving its name to a new one. */
 static bool
 is_replacement(const struct dfs_diff *diff, uint64_t idx)
 {

@@ -193,7 +193,8 @@ dir_names_fold(struct copy *c, const struct fs_node *src, const char *path, json
 
 /* --- the directory itself --- */
 
-/* The marks of a copy in its top have at most a number. */
+/* Remove a temporary file that an earlier run has left. In the top directory, files no larger than
+ * a number stay, because they may be the marker files of a copy. */
 static int
 leftover_remove(const struct fs_level *l, struct fs_entry *e)
 {
@@ -234,7 +235,8 @@ spares_dirs(const struct copy *c)
 	return c->mode == COPY_FROM_BACKUP || c->mode == COPY_FROM_SNAPSHOT;
 }
 
-/* No entry of an ACL counts while the group has no rights. dir_attrs_copy() reports failures. */
+/* If the owner or the ACL has to change, the group loses all rights, because then no entry of an
+ * ACL counts. Failures are ignored here, and dir_attrs_copy() reports them later. */
 void
 dir_narrow(struct copy *c, const struct copy_dir *dir)
 {
@@ -288,8 +290,9 @@ dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct 
 	return rc ?: link_guard(c, dir);
 }
 
-/* A restore lets nobody into a directory who could not enter it before, and leaves a top that was
- * in use as it is. False: the directory must get nothing more. */
+/* Limit the attributes that a restore gives an existing directory. It lets nobody in who could not
+ * enter before, and leaves a top directory that was in use as it is. Returns false if the caller
+ * must set nothing more. */
 static bool
 access_limit(const struct attr_pair *p, struct stat *wanted)
 {
@@ -336,7 +339,8 @@ dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st
 	struct fs_layout layout = dir->layout;
 	int rc = 0;
 
-	/* A directory that was closed or opened meanwhile may have had secrets on either side. */
+	/* If the source's mode has changed during the copy, the copy gets only the rights that both
+	 * modes give. It may have secrets from either time. */
 	if (c->mode == COPY_PLAIN && dir->src.fs->epoch == 0 && !fs_can(dir->src.fs).lists_types &&
 	    fs_stat(&dir->src, NULL, &now) == 0) {
 		wanted = now;

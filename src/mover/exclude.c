@@ -9,7 +9,8 @@
 
 enum { CLASS_BYTES_MAX = 512 };
 
-/* The length of the part of a glob that stands for one character; 0: it is malformed. */
+/* The length of the part of a glob that stands for one character, or 0 if that part is
+ * malformed. */
 static size_t
 token_len(const char *glob)
 {
@@ -43,7 +44,8 @@ token_matches(const char *glob, char c)
 	return c != '/' && fnmatch(class, (char[]){c, '\0'}, 0) == 0;
 }
 
-/* After a mismatch the last star takes one more character, or else the last double star does. */
+/* Match a text against a glob. After a mismatch it tries again with the last * taking one more
+ * character, or else the last ** does. */
 static bool
 glob_matches(const char *glob, const char *text, bool with_contents)
 {

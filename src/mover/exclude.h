@@ -4,18 +4,19 @@
 
 #include <stdint.h>
 
-/* With this before it, a path is a pattern that stands for a mount point. It precedes all others. A
- * release before 7.0.1 takes it for one that matches nothing, and so notices that it is gone. */
+/* This prefix turns a path into a pattern that stands for a mount point. Such patterns precede all
+ * others. A release before 7.0.1 takes it for one that matches nothing, and so notices that it is
+ * gone. */
 #define MOUNT_PATTERN "//mount/"
 
 /* Zero-initialise. */
 struct excludes {
 	struct exclude {
 		char *text; /* as typed */
-		char *glob; /* without the marks that the flags stand for */
+		char *glob; /* without the prefixes and suffixes that the flags stand for */
 		bool includes, anchored, only_dirs, with_contents, has_wildcards;
 		bool is_mount;  /* glob is the path itself */
-		bool sees_path; /* more than the last name decides */
+		bool sees_path; /* it is matched against the path, and not only the last name */
 	} * v;
 	uint32_t nr;
 };
@@ -27,7 +28,8 @@ void excludes_fini(struct excludes *x);
 bool excludes_match(const struct excludes *x, const char *path, bool is_dir);
 /* Is the entry a mount point? dir_path is "", or ends with a slash. */
 bool excludes_have_mount(const struct excludes *x, const char *dir_path, const char *name);
-/* Can the result for something below a directory depend on this path of the directory? */
+/* Can the result for something below a directory depend on the directory's own path, so that a
+ * rename could change it? */
 bool excludes_depend_on(const struct excludes *x, const char *dir);
 
 #endif

@@ -1,4 +1,4 @@
-/* What works on every kind of file system: walks over a tree. */
+/* The helpers of fs.h that work on every kind of file system, such as walks over a tree. */
 #include "mover/fs.h"
 
 #include <errno.h>
@@ -33,7 +33,8 @@ fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs
 	return FS_CALL(dir->fs, look, fs_stat(dir, e->name, &e->st), dir, e, with_data, ret);
 }
 
-/* Nobody can choose a ctime, so it has all the digits that its file system keeps. */
+/* The step is guessed from the zeros at the end of the times. Nobody can choose a ctime, so it has
+ * all the digits that its file system keeps. */
 long
 fs_time_step(const struct fs *fs, const struct stat *st)
 {
@@ -44,7 +45,8 @@ fs_time_step(const struct fs *fs, const struct stat *st)
 	return step;
 }
 
-/* A name that comes or goes changes only the ctime. */
+/* A hard link that is added or removed changes only the ctime, so the ctime is ignored if the
+ * number of links differs. */
 bool
 fs_same_version(const struct stat *a, const struct stat *b)
 {
@@ -64,7 +66,8 @@ fs_is_still(const struct fs_node *file, const struct stat *seen)
 	if (file->fs->epoch != 0 || fs_can(file->fs).lists_types)
 		return 0;
 	rc = fs_stat(file, NULL, &now);
-	/* In a container it then moves, and its extended attributes can be missed meanwhile. */
+	/* In a container, a file moves when its number of links changes, and its extended
+	 * attributes can be missed meanwhile. */
 	if (rc == 0 && now.st_nlink != seen->st_nlink && fs_is_container(file->fs))
 		rc = fs_list_xattr(file, NULL, &len);
 	return rc == ENOENT || (rc == 0 && (len > 0 || !fs_same_version(seen, &now))) ? ESTALE : rc;
@@ -85,7 +88,8 @@ is_temp_name(const char *name)
 	       strlen(name) == TEMP_NAME_SIZE - 1;
 }
 
-/* In a container, setting the attributes of a replaced file has failed already. */
+/* The temporary name must still be that of our file. A container needs no such check, because
+ * setting the attributes of a replaced file has failed already. */
 int
 fs_commit(const struct fs_node *dir, const char *name, struct fs_node *file)
 {

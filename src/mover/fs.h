@@ -1,5 +1,8 @@
 /*
  * The file systems that the mover reads and writes: the kernel's, a POSIX container and a bucket.
+ * Each is a back end, with a struct fs_ops. A lane is one of the coroutines with which a thread
+ * keeps several requests in flight.
+ *
  * All calls return 0 or an errno value. A name is one component, and is never followed as a link.
  */
 #ifndef MOVER_FS_H
@@ -26,7 +29,7 @@
 enum {
 	FS_PAGE_NR = 128,          /* entries of a directory that are listed and handled together */
 	FS_LANE_NR = 32,           /* of these, how many one thread has in flight */
-	FS_DEPTH_MAX = 2048,       /* directories below each other */
+	FS_DEPTH_MAX = 2048,       /* the deepest nesting of directories */
 	FS_SUM_BYTES = 4096,       /* the blocks of a checksum */
 	FS_BUFFER_BYTES = 1 << 20, /* of each lane */
 	FS_VERSION_SIZE = 128,
@@ -36,13 +39,15 @@ enum {
 /* The attributes of an entry. */
 enum { FS_OWNER = 1, FS_MODE = 2, FS_TIMES = 4, FS_SIZE = 8, FS_XATTRS = 16 };
 
-enum { FS_LATER = -1, FS_PASSED = -2 }; /* results that are no errors */
+/* Results that are no errors: see struct fs_visitor and fs_ops.enter. */
+enum { FS_LATER = -1, FS_PASSED = -2 };
 
 #ifndef FUSE_SUPER_MAGIC
 #define FUSE_SUPER_MAGIC 0x65735546
 #endif
 
-/* In the copy of a file whose time proves nothing. */
+/* The source's ETag, which the copy of an S3 object gets if the object's time does not show its
+ * changes. */
 #define ETAG_XATTR "user.daos-copy.etag"
 
 /* What a back end can do. */
@@ -50,17 +55,18 @@ struct fs_traits {
 	const char *kind;
 	const char *noun; /* for messages */
 	bool is_container;
-	/* It also links, and changes files and attributes. Otherwise only store() writes, no mode
-	 * restricts anybody, and a directory exists as soon as it has an entry. */
+	/* It can rename and link, and change files and attributes. Otherwise only store() writes,
+	 * no mode restricts anybody, and a directory exists as soon as it has an entry. */
 	bool renames;
-	/* With the size and time. An open file then keeps its version, or reads give ESTALE. */
+	/* A listing gives each entry's type, size and time. An open file then keeps its version, or
+	 * reads give ESTALE. */
 	bool lists_types;
 	bool is_far;          /* others control it, and a request takes long */
 	bool has_exact_times; /* else see fs_time_step() */
-	bool has_account;     /* it may own all entries, so a manifest records their owners */
-	bool has_mounts;      /* its paths are those of this process */
+	bool has_account; /* one account may own all entries, so a manifest records their owners */
+	bool has_mounts;  /* its paths are those of this process */
 	uint32_t lane_nr;
-	uint32_t thread_nr;   /* where threads mostly wait: their default; else 0 */
+	uint32_t thread_nr;   /* the default number of threads if they mostly wait; else 0 */
 	uint64_t whole_bytes; /* the largest file that store() takes */
 	uint64_t read_bytes;  /* the best size of a read; 0: any */
 };
@@ -72,9 +78,9 @@ struct fs {
 	dev_t dev;             /* of a container, for fs_identify() */
 	daos_epoch_t epoch;    /* of a container's snapshot; 0: none */
 	struct s3 *s3;         /* of a bucket */
-	struct remote *remote; /* of a container in another system, */
-	uid_t account;         /* who writes there, */
-	uint64_t mount;        /* and the child's handle */
+	struct remote *remote; /* of a container in another system */
+	uid_t account;         /* the user as whom the child writes there */
+	uint64_t mount;        /* the child's handle of its mount */
 };
 
 /* How a container stores a file or directory. A field that is 0 is left to the destination. */
@@ -85,7 +91,7 @@ struct fs_layout {
 	uint64_t ctime_ns;               /* of an S3 object, whose ETag depends on it */
 };
 
-/* The checksum of what fs_read() has read: manifest/README.md. */
+/* The checksum of what fs_read() has read. manifest/README.md defines it. */
 struct fs_sum {
 	_Atomic uint64_t value, bytes;
 	_Atomic bool unaligned; /* a read began inside a block, so the value is wrong */
@@ -99,7 +105,7 @@ struct fs_node {
 	DIR *listing;
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
-	struct names_ahead *ahead; /* of a container; not NULL while a listing has more to give */
+	struct names_ahead *ahead; /* for a container: not NULL while a listing has more names */
 	struct dfs_whole *whole;   /* in place of obj: a small file, as one request has found it */
 	struct s3_node *s3;
 	struct remote_node *remote;
@@ -122,7 +128,7 @@ struct fs_facts {
 	int unknown;          /* the attributes that were never stored, and that stat invents */
 	uint64_t contents_id; /* differs between versions with the same size and time */
 	bool is_copy;         /* the mover has written it */
-	bool is_later;        /* than the state that the file system shows */
+	bool is_later;        /* it is newer than the earlier state that the back end is showing */
 };
 
 /* A new entry. */
@@ -134,9 +140,10 @@ struct fs_new {
 	dev_t device;
 };
 
-/* An older version of a file that the destination has, and where the two differ. */
+/* An older version of a file that the destination has, and the ranges in which it differs from the
+ * new one. */
 struct fs_patch {
-	const struct fs_node *dir; /* without renames, it can be another than the copy's */
+	const struct fs_node *dir; /* its directory; without renames, that need not be the copy's */
 	const char *name;
 	ino_t ino; /* that the destination shows for it */
 	uint64_t size;
@@ -144,15 +151,17 @@ struct fs_patch {
 	uint64_t range_nr;
 };
 
-/* An entry with all that it has. */
+/* The argument of store(): a whole entry, with its data and attributes. */
 struct fs_file {
 	const char *name; /* NULL: the directory itself */
 	struct stat st;
-	int what;               /* is to be set. It inherits the rest, and with FS_XATTRS no ACL. */
+	/* The attributes to set: FS_OWNER and so on. The entry inherits the rest, but with
+	 * FS_XATTRS no ACL. */
+	int what;
 	struct codec_wr xattrs; /* see xattr_next() */
 	struct fs_layout layout;
 	const void *data; /* all of it, or a link's target */
-	bool is_durable;  /* when store() returns */
+	bool is_durable;  /* it must be durable when store() returns */
 
 	/* Only for a back end without renames: */
 	const struct fs_node *source; /* has the data, and must pass fs_is_still() for `seen` */
@@ -169,14 +178,15 @@ struct record;
 
 /* A back end that keeps the versions of its files has the earlier states of a backup in them. */
 struct fs_versions {
-	/* Is that turned on? Ask after a write. */
+	/* Is versioning turned on? Ask after a write. */
 	bool (*are_kept)(const struct fs *fs);
 	/* Call fn in lanes with each version of a small file, and the time at which it was stored.
 	 * The newest come first, and a result other than 0 ends it. */
 	int (*read)(const struct fs_node *dir, const char *name,
 		    int (*fn)(void *arg, struct fs_range bytes, uint64_t stored_ms), void *arg);
 	/* Open a manifest of the backup in top, and from now on show the entries that it names, in
-	 * their versions. Its state was stored at that time. Directories then list nothing. */
+	 * their versions. stored_ms is the time at which the backup's state was stored. Directories
+	 * then list nothing. */
 	int (*show)(const struct fs_node *top, uint64_t manifest, uint64_t stored_ms,
 		    struct manifest **ret);
 	/* Give a record in dir the present version of its file, if any. A directory is opened. */
@@ -190,17 +200,17 @@ struct fs_ops {
 	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory. "." is dir.
 	 * O_PATH opens anything, for its extended attributes. */
 	int (*open)(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret);
-	/* It opens a regular file or a directory. */
+	/* Create an entry. A regular file or a directory is open afterwards. */
 	int (*create)(const struct fs_node *dir, const char *name, const struct fs_new *what,
 		      struct fs_node *ret);
-	/* Give the name to a whole entry, or leave nothing of it. A back end with renames takes
+	/* Store a whole entry under its name, or leave nothing of it. A back end with renames takes
 	 * only regular files without extended attributes. */
 	int (*store)(const struct fs_node *dir, struct fs_file *file);
 	int (*close)(struct fs_node *node);
 
 	/* The next names, at most FS_PAGE_NR; none at the end. A bucket also sets the types. */
 	int (*list)(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr);
-	/* name NULL: the node itself. */
+	/* Get the attributes of a name in the node, or with name NULL of the node itself. */
 	int (*stat)(const struct fs_node *node, const char *name, struct stat *ret);
 	int (*set_attr)(const struct fs_node *node, const char *name, const struct stat *st,
 			int what);
@@ -213,24 +223,24 @@ struct fs_ops {
 	int (*unlink)(const struct fs_node *dir, const char *name);
 	int (*rmdir)(const struct fs_node *dir, const char *name);
 
-	/* All of the range; ENODATA if the file ends before. */
+	/* Read all of the range. ENODATA: the file ends before. */
 	int (*read)(const struct fs_node *file, struct fs_range range);
 	int (*write)(const struct fs_node *file, struct fs_range range);
 	/* Make a hole of the range, whose buffer holds zeros. */
 	int (*punch)(const struct fs_node *file, struct fs_range range);
 	int (*sync)(const struct fs_node *file);
 
-	/* *size: the room in buf, and then the length. With no room only the length is told. name
-	 * NULL: the list of names. */
+	/* Get an extended attribute, or with name NULL the list of names. *size is the capacity of
+	 * buf, and becomes the length. With a capacity of 0, only the length is returned. */
 	int (*get_xattr)(const struct fs_node *node, const char *name, void *buf, size_t *size);
-	/* buf NULL: remove it. */
+	/* Set an extended attribute, or with buf NULL remove it. */
 	int (*set_xattr)(const struct fs_node *node, const char *name, const void *buf,
 			 size_t size);
 
 	/* The rest is NULL in a back end that has no need of it. */
 
 	const struct fs_versions *versions;
-	/* There is no data from off up to the result. */
+	/* Return an offset such that the file has no data between off and it. */
 	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	/* Make all below a directory durable. */
 	int (*sync_all)(const struct fs_node *node);
@@ -254,12 +264,14 @@ struct fs_ops {
 	void (*fit_owner)(const struct fs *fs, struct stat *st);
 	/* Can only root have given its entries set-id bits and capabilities, or made devices? */
 	bool (*is_trusted)(const struct fs_node *dir);
-	/* It may create a file for a moment to find that out. */
+	/* Does the directory ignore the case of names? With may_write, it may create a file for a
+	 * moment to find that out. */
 	bool (*ignores_case)(const struct fs_node *dir, bool may_write);
-	/* Return what the server has said about the first request that failed, or NULL. `forgets`
-	 * takes that for no error; no other thread may be making requests then. */
+	/* Return what the server has said about the first request that failed, or NULL. With
+	 * `forgets`, that no longer counts as an error; no other thread may be making requests
+	 * then. */
 	const char *(*trouble)(const struct fs *fs, bool forgets);
-	/* Return its own words for an error, or NULL. */
+	/* Return the back end's own description of an error, or NULL. */
 	const char *(*reason)(int err);
 	/* Append what the server has said when it refused this name, or with NULL any. */
 	void (*explain)(const struct fs *fs, const char *name, int err, char *text, size_t size);
@@ -307,7 +319,7 @@ int fs_create(const struct fs_node *dir, const char *name, mode_t mode, struct f
 /* Get the attributes of e->name. If ret is not NULL, a back end may also open the very version that
  * they describe, and with_data fetch it. One that lists types takes the listed ones from e. */
 int fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret);
-/* The node need not be open. */
+/* Return the struct fs_facts of a node, which need not be open. */
 #define fs_facts_of(node) FS_CALL((node)->fs, describe, (struct fs_facts){0}, node)
 /* Return the step in nanoseconds in which the entry keeps its times. */
 long fs_time_step(const struct fs *fs, const struct stat *st);
@@ -323,19 +335,19 @@ bool is_temp_name(const char *name);
 int fs_commit(const struct fs_node *dir, const char *name, struct fs_node *file);
 /* store() by way of the other operations. */
 int fs_store_in_steps(const struct fs_node *dir, struct fs_file *file);
-/* It disregards lost+found and the mover's own names. */
+/* Tell whether a directory is empty, apart from lost+found and the mover's own names. */
 int fs_is_empty(const struct fs_node *dir, bool *ret_empty);
 
-/* A list of extended attributes has each name and value behind its length. */
+/* One of a list of extended attributes. In the list, each name and value follows its length. */
 struct xattr {
 	char name[XATTR_NAME_MAX + 1];
 	const void *value;
 	size_t size;
 };
-/* ENODATA at the end. */
+/* Decode the next attribute of a list. ENODATA: the list has ended. */
 int xattr_next(struct codec_rd *rd, struct xattr *ret);
 
-/* Accepts a node that is not open. */
+/* Close a node. It accepts one that is not open. */
 int fs_close(struct fs_node *node);
 /* The type of a variable whose node is closed at the end of its scope. */
 #define scoped_node                                                                                \
@@ -358,8 +370,8 @@ int fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret)
 /* Take the relative symbolic links, "." and ".." out of an absolute path. A link at its end stays,
  * unless the path ends with a slash. */
 int fs_path_resolve(const struct fs *fs, const char *path, char ret[PATH_MAX]);
-/* Does a flag of chattr forbid changes of a node, or of a name in it? Only a container of this
- * system tells. */
+/* Does a flag of chattr forbid changes of a node, or of a name in it? Outside the containers of
+ * this system, the answer is always false. */
 bool fs_is_protected(const struct fs_node *node, const char *name);
 /* Give the owner these permissions (S_IRWXU) on a node, or on a name in it, if any is missing. */
 void fs_permit(const struct fs_node *node, const char *name, mode_t permissions);
@@ -446,7 +458,8 @@ struct fs_level {
 
 /* An error ends the walk of the directory. */
 struct fs_visitor {
-	/* In lanes, for each entry. Its mode is 0 unless the listing has told the type. */
+	/* Called for each entry, in several lanes at once. Its mode is 0 unless the listing has
+	 * told the type. */
 	int (*look)(const struct fs_level *l, struct fs_entry *e);
 	/* For one entry at a time, if look() has returned FS_LATER. It may call fs_walk_into(). */
 	int (*later)(const struct fs_level *l, const struct fs_entry *e);

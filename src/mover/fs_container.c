@@ -1,4 +1,7 @@
-/* A POSIX container, through libdfs. For a copy, libdfs checks permissions and sets owners. */
+/*
+ * The mover's back end (fs.h) for a POSIX container, through libdfs. For a copy, libdfs checks
+ * permissions and sets owners.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +18,7 @@
 
 enum { WHOLE_BYTES = 256 << 10 };
 
-/* Take obj if it has the type; 0 is any. */
+/* Make a node of obj if it has this type. Type 0 accepts any. */
 static int
 opened(const struct fs *fs, dfs_obj_t *obj, mode_t type, struct fs_node *ret)
 {
@@ -80,7 +83,7 @@ container_create(const struct fs_node *dir, const char *name, const struct fs_ne
 						    : dfs_release(obj);
 }
 
-/* A file with a new name needs no temporary one. */
+/* Store a whole file. If its name is new, one request does that without a temporary name. */
 static int
 container_store(const struct fs_node *dir, struct fs_file *f)
 {
@@ -119,7 +122,8 @@ container_close(struct fs_node *node)
 	return node->obj != NULL ? dfs_release(node->obj) : 0;
 }
 
-/* One request brings two pages. That pays for the lookup with which a copy recognizes a backup. */
+/* Names that were listed but not yet returned. One request brings two pages, which makes up for the
+ * lookup with which a copy recognizes a backup. */
 struct names_ahead {
 	uint32_t nr, next;
 	struct dirent v[2 * FS_PAGE_NR];
@@ -184,7 +188,8 @@ container_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, st
 	return rc;
 }
 
-/* A file's entry has the class as it was asked for, so one that spans any pool still says so. */
+/* The class of a file comes from its entry, which has it as it was asked for. So a class that spans
+ * all targets of any pool stays such a class. */
 static int
 container_layout(const struct fs_node *node, const struct stat *st, struct fs_layout *ret)
 {

@@ -1,4 +1,4 @@
-/* The file systems that the kernel has mounted. */
+/* The mover's back end (fs.h) for the file systems that the kernel has mounted. */
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -40,7 +40,8 @@ opened(int fd, struct fs_node *ret)
 	return result(fd);
 }
 
-/* The descriptor of a special file only names it, and so needs the calls that take a path. */
+/* A path for the file of a descriptor. The descriptor of a special file is opened with O_PATH, and
+ * so needs the calls that take a path. */
 static const char *
 descriptor_path(int fd, char path[FD_PATH_SIZE])
 {
@@ -48,7 +49,8 @@ descriptor_path(int fd, char path[FD_PATH_SIZE])
 	return path;
 }
 
-/* Whether a walk may have entered the mount at this path. */
+/* The flag that says whether a walk may have entered the mount at this path. Paths with the same
+ * hash share a flag. */
 static _Atomic bool *
 entered_flag(const char *path, size_t len)
 {
@@ -278,7 +280,8 @@ kernel_sync(const struct fs_node *file)
 	return result(fdatasync(file->fd));
 }
 
-/* syncfs() does not reach a FUSE daemon. dfuse stores all below a directory when that is synced. */
+/* Make the mount of a directory durable. syncfs() does not reach a FUSE daemon, so the directory is
+ * synced too. dfuse then stores everything below it. */
 static int
 sync_mount(int dir)
 {
@@ -289,7 +292,8 @@ sync_mount(int dir)
 	return rc == 0 || rc == EINVAL ? result(syncfs(dir)) : rc == EBADF ? 0 : rc;
 }
 
-/* Only those that were entered can have been written to, and another one might not answer. */
+/* Sync the mounts below `top` that a walk has entered. Only those can have been written to, and
+ * another one might not answer. */
 static int
 sync_mounts_below(const char *top, size_t len)
 {
@@ -366,7 +370,8 @@ kernel_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t
 	return result(len) == ENOENT && node->is_special && name == NULL ? ENOTSUP : result(len);
 }
 
-/* ext4 says ENOSPC also when the attributes of one file exceed a block. */
+/* The errno of setting an extended attribute. ext4 also says ENOSPC when the attributes of one file
+ * exceed a block, so that becomes E2BIG unless the file system is nearly full. */
 static int
 xattr_result(const struct fs_node *node, int status)
 {
@@ -391,7 +396,8 @@ kernel_set_xattr(const struct fs_node *node, const char *name, const void *buf, 
 					      : fsetxattr(node->fd, name, buf, size, 0));
 }
 
-/* Whoever runs a FUSE daemon, or may write a container, can give a file any owner and mode. */
+/* Can the owners and modes in this file system be trusted? Whoever runs a FUSE daemon, or may write
+ * a container, can give a file any owner and mode. */
 static bool
 kernel_is_trusted(const struct fs_node *dir)
 {
@@ -401,7 +407,8 @@ kernel_is_trusted(const struct fs_node *dir)
 	       st.f_type != DAOS_SUPER_MAGIC;
 }
 
-/* Does a name with the other case exist, and is it not listed? ENODATA: no name can tell. */
+/* Find out whether a directory ignores case. It does if one of its names, with the case swapped,
+ * exists but is not listed. Returns ENODATA if no name has a letter. */
 static int
 case_probe(const struct fs_node *dir, bool *ret_ignores)
 {
@@ -429,7 +436,8 @@ case_probe(const struct fs_node *dir, bool *ret_ignores)
 	return rc;
 }
 
-/* Apart from the directories that have a flag for it, a file system answers alike everywhere. */
+/* The answer for the last device is remembered. Apart from the directories that have a flag for it,
+ * a file system answers alike everywhere. */
 static bool
 kernel_ignores_case(const struct fs_node *dir, bool may_write)
 {

@@ -1,6 +1,7 @@
 /*
- * Which source each kept file of the destination stands for. If the hard links of equal files have
- * been regrouped, one file there can pass for the copy of several.
+ * A table of the destination's files with hard links that a copy keeps, each with the source that
+ * it stands for. If the hard links of equal files have been regrouped in the source, one file of
+ * the destination could otherwise be mistaken for the copy of several.
  */
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@ struct kept {
 	ino_t ino, src_ino;
 };
 
+/* Note that the kept file `there` is the copy of `src`. Returns false if it already stands for
+ * another source. */
 static bool
 claim_locked(struct htable *table, const struct stat *src, const struct stat *there)
 {

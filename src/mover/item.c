@@ -13,8 +13,9 @@
 
 enum {
 	ATTEMPTS_MAX = 4, /* for a file that changes */
-	FAT_STEP_S = 2,
-	TICK_NS = 20000000, /* of the clock that a kernel's file system takes its times from */
+	FAT_STEP_S = 2,   /* FAT keeps times in steps of two seconds */
+	/* The tick of the clock from which a kernel's file system takes its times. */
+	TICK_NS = 20000000,
 };
 
 /* Return how much later the second time is, in the steps of the coarser file system. */
@@ -51,7 +52,8 @@ item_attrs(struct file_pair *pair)
 
 /* --- the source --- */
 
-/* A write in the same tick as the last one would not change the times. */
+/* Wait until the file's last change is at least one tick old. A write in the same tick would not
+ * change the times, and the copy would miss it. */
 static void
 tick_await(const struct fs *fs, const struct stat *st)
 {
@@ -65,7 +67,8 @@ tick_await(const struct fs *fs, const struct stat *st)
 		dc_sleep(wait_ns - age_ns);
 }
 
-/* ESTALE: the name has become another version while a large file waited for its turn. */
+/* Open the source, unless it is open. Returns ESTALE if the file has changed while it waited for
+ * its turn, as a large one does. */
 static int
 source_open(struct file_pair *pair)
 {
@@ -134,8 +137,8 @@ item_verify(struct file_pair *pair)
 
 /* --- storing --- */
 
-/* A damaged file is better than none. It replaces nothing, and must look neither copied nor newer.
- */
+/* Give a copy whose checksum is wrong its name, because a damaged file is better than none. It
+ * replaces nothing, and gets an old time, so that it looks neither copied nor newer. */
 static void
 damaged_keep(struct file_pair *pair, const char *temp)
 {
@@ -148,6 +151,8 @@ damaged_keep(struct file_pair *pair, const char *temp)
 	}
 }
 
+/* May this name become a hard link to the copy of same_path? If they may be different files, their
+ * contents are compared. */
 static bool
 may_link(struct file_pair *pair, const char *target)
 {
@@ -226,7 +231,7 @@ file_make(struct file_pair *pair, const struct attr_pair *attrs, const char *tem
 	return attrs_copy(attrs) ?: fs_is_still(&pair->src, &pair->seen);
 }
 
-/* EEXIST: something else has the temporary name. */
+/* Make the whole copy under its temporary name. Returns EEXIST if something else has that name. */
 static int
 temp_make(struct file_pair *pair, struct attr_pair attrs, const char *temp, const char *target)
 {
@@ -268,7 +273,8 @@ temp_make(struct file_pair *pair, struct attr_pair attrs, const char *temp, cons
 	return rc;
 }
 
-/* These steps can be resumed, and name each attribute that the destination refuses. */
+/* Make the copy under a temporary name, and rename it. Unlike store_whole(), this can be resumed,
+ * and reports each attribute that the destination refuses. */
 static int
 store_in_steps(struct file_pair *pair, const struct attr_pair *attrs, const char *target)
 {
@@ -291,7 +297,8 @@ store_in_steps(struct file_pair *pair, const struct attr_pair *attrs, const char
 	return rc;
 }
 
-/* Read a small file into the item's buffer. ENOTSUP: it has extended attributes or a hole. */
+/* Read a small file into the item's buffer. Returns ENOTSUP if it has extended attributes or a
+ * hole. */
 static int
 small_read(struct file_pair *pair, struct fs_file *f)
 {
@@ -349,7 +356,8 @@ store_whole(struct file_pair *pair, const struct attr_pair *attrs, const char *t
 	return rc;
 }
 
-/* Whatever is unusual, or fails in one step, takes the several steps, which report it. */
+/* Store the copy, in one step if it is a small and usual file. Whatever is unusual, or fails in one
+ * step, takes the several steps, which report it. */
 static int
 store(struct file_pair *pair, const struct attr_pair *attrs, const char *target)
 {
@@ -367,7 +375,8 @@ store(struct file_pair *pair, const struct attr_pair *attrs, const char *target)
 		   : store_in_steps(pair, attrs, target);
 }
 
-/* The new file takes from the old one what its source does not know. */
+/* Store a new copy in place of what has its name. Attributes that the source does not know are
+ * taken from the old file. */
 static int
 replace(struct file_pair *pair, const char *target)
 {
@@ -427,7 +436,8 @@ item_has_other_etag(struct file_pair *pair)
 	return differs;
 }
 
-/* It opens only an entry that may have extended attributes, and needs no right to read it. */
+/* Do the owner, mode or extended attributes of the copy differ from the source's? It opens only an
+ * entry that may have extended attributes, and needs no right to read it. */
 static bool
 access_differs(struct file_pair *pair)
 {
@@ -491,6 +501,7 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	return rc == 0;
 }
 
+/* Can the entry that the destination has stay as the copy? */
 static bool
 stays(struct file_pair *pair, const struct stat *there, const char *target)
 {
@@ -535,7 +546,8 @@ data_stays(const struct copy_item *item)
 	return item->patch->range_nr == 0 && item->patch->size == (uint64_t)item->entry->st.st_size;
 }
 
-/* Attributes are set in place. So is data in a container, whose snapshots keep the old version. */
+/* Update the existing copy in place. That is done if only attributes differ, and in a container
+ * also for data, because its snapshots keep the old version. */
 static int
 patch_in_place(struct file_pair *pair)
 {
@@ -559,7 +571,8 @@ patch_in_place(struct file_pair *pair)
 	return rc != 0 ? rc : close_rc;
 }
 
-/* stays() does not read a file whose links are wrong, but the user must hear of its data. */
+/* Check an entry of a suspect backup, and replace it if it is wrong. stays() does not read a file
+ * whose links are wrong, but the user must be told if its data is wrong too. */
 static int
 correct(struct file_pair *pair, const struct stat *there, const char *target)
 {
@@ -582,7 +595,8 @@ correct(struct file_pair *pair, const struct stat *there, const char *target)
 	return 0;
 }
 
-/* A file whose time is not in the backup may be older than anything. */
+/* Has the destination of a restore a newer file, which must stay? If the backup does not have the
+ * file's time, any file may be newer. */
 static bool
 is_newer(const struct file_pair *pair, const struct stat *there)
 {
@@ -596,7 +610,8 @@ is_newer(const struct file_pair *pair, const struct stat *there)
 		(item->record != NULL && pair->facts.unknown != 0));
 }
 
-/* FS_PASSED: it is left out, with a notice. */
+/* Copy the entry, or decide that it needs no copy. Returns FS_PASSED if it is left out with a
+ * notice. */
 static int
 item_run(struct file_pair *pair, struct fs_entry *there)
 {
@@ -662,7 +677,8 @@ item_run(struct file_pair *pair, struct fs_entry *there)
 	return 0;
 }
 
-/* After the copy has its name, which changes the ctime. */
+/* Set the ctime of the copy, and record it in the manifest. This comes after the copy has got its
+ * name, because that changes the ctime. */
 static int
 item_finish(struct file_pair *pair)
 {
@@ -722,7 +738,7 @@ version_copy(struct file_pair *pair, struct fs_entry *e)
 	*pair = (struct file_pair){.item = item, .seen = e->st};
 	if (item->record != NULL)
 		owner_restore(c, item->record->owner, &e->st);
-	if (item->collides) /* or it could later pass for the copy of the other path */
+	if (item->collides) /* an older time keeps it from passing for the other path's copy */
 		e->st.st_mtim.tv_sec -= FAT_STEP_S;
 	rc = item_run(pair, &there);
 	pair->there = NULL;

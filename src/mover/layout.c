@@ -1,4 +1,7 @@
-/* What only a container knows of a file or directory, and a restore brings back. */
+/*
+ * Copying what only a container knows of a file or directory: its object class, chunk size and
+ * ctime (struct fs_layout). A restore brings those back.
+ */
 #include <errno.h>
 
 #include "mover/copy.h"
@@ -30,7 +33,7 @@ layout_read(const struct copy *c, const struct fs_node *node, const struct stat 
 	return keeps ? FS_CALL(node->fs, layout, 0, node, st, ret) : 0;
 }
 
-/* Once for each class. */
+/* Tell the user that a class does not fit, once for each class. */
 static void
 misfit_tell(struct copy *c, const struct copy_dir *dir, const char *name, daos_oclass_id_t oclass,
 	    daos_oclass_id_t instead)
@@ -55,7 +58,8 @@ misfit_tell(struct copy *c, const struct copy_dir *dir, const char *name, daos_o
 	copy_notice(c, dir, name, text);
 }
 
-/* The class itself, or its redundancy with as many groups as the pool has room for, or else 0. */
+/* Choose the class of a copy: the same one, or else its redundancy with as many groups as the pool
+ * has room for, or else 0. */
 static daos_oclass_id_t
 class_choose(struct copy *c, const struct copy_dir *dir, const char *name, daos_oclass_id_t oclass)
 {
@@ -70,7 +74,8 @@ class_choose(struct copy *c, const struct copy_dir *dir, const char *name, daos_
 	return instead;
 }
 
-/* The owner of a backup's container may have chosen other defaults than those of the source. */
+/* Clear the settings that only repeat the defaults of the source's container. The owner of a
+ * backup's container may have chosen other defaults. */
 static void
 defaults_drop(const struct fs *src, bool is_dir, struct fs_layout *l)
 {
@@ -83,8 +88,9 @@ defaults_drop(const struct fs *src, bool is_dir, struct fs_layout *l)
 		l->chunk_bytes = 0;
 }
 
-/* The public API does not tell a class that somebody chose from an automatic one, whose groups fit
- * only the old pool. So a class stays only if it has another redundancy than the container's. */
+/* Clear the settings that a move takes for automatic ones. The public API does not tell a class
+ * that somebody chose from an automatic one, whose groups fit only the old pool. So a class stays
+ * only if it has another redundancy than the container's. */
 static void
 usual_drop(struct fs_layout usual, bool is_dir, struct fs_layout *l)
 {

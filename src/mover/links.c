@@ -11,7 +11,8 @@
 #include "mover/copy.h"
 #include "client/dfs/names/cont_link.h"
 
-/* The walk reports a directory that cannot be listed. */
+/* Is the node a directory with entries? One that cannot be listed counts as empty, and the walk
+ * reports it. */
 static bool
 has_entries(const struct fs_node *node)
 {
@@ -29,7 +30,7 @@ link_would_hide(const struct fs_node *node, const char *xattr)
 	return strcmp(xattr, DUNS_XATTR_NAME) == 0 && has_entries(node);
 }
 
-/* For a directory that libdfs has not opened in this process. */
+/* Is this directory a link? It is for one that libdfs has not opened in this process. */
 static bool
 foreign_dir_is_link(const struct fs_node *dir)
 {

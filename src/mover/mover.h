@@ -22,13 +22,13 @@ struct mover_options {
 	const char *sys_name, *rsh, *remote_program;
 	const char **excludes;       /* ends with NULL */
 	uint32_t thread_nr, keep_nr; /* 0: the default */
-	uint32_t part_idx, part_nr;  /* the first counts from 0; 0 and 1 without parts */
+	uint32_t part_idx, part_nr;  /* part_idx counts from 0; without parts they are 0 and 1 */
 	bool has_parts;
 	bool dry, verify, ignore_unsupported, keep_set_id, no_sign_request;
 	bool replace_newer, ignore_objects;
 	bool full, force, check, accept_loss;       /* of a backup */
 	bool final, ignore_links, ignore_snapshots; /* of a move */
-	bool collects_findings;                     /* in the response, instead of telling each */
+	bool collects_findings; /* put findings into the response, instead of telling each */
 };
 
 enum mover_message { MOVER_ERROR, MOVER_WARNING, MOVER_NOTICE, MOVER_NOTE, MOVER_OUTPUT };
@@ -36,7 +36,7 @@ enum mover_message { MOVER_ERROR, MOVER_WARNING, MOVER_NOTICE, MOVER_NOTE, MOVER
 struct mover {
 	struct ui *ui;
 	struct mover_options opt;
-	/* Gets one line that cannot wait for the end of the run. Any thread may call it. */
+	/* Called with a line that cannot wait for the end of the run. Any thread may call it. */
 	void (*tell)(const struct mover *mover, enum mover_message kind, const char *line);
 
 	/* The result. The caller releases the JSON values. */
@@ -70,7 +70,7 @@ struct mover_change {
  */
 int mover_diff(struct mover *mover, void (*each)(struct mover *, const struct mover_change *));
 
-/* Give the S3 objects of a container that was rolled back their times. */
+/* Restore the times of the S3 objects in a container that was rolled back. */
 int times_roll_back(struct ui *ui, const struct target *t, daos_epoch_t epoch);
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * Copying objects key by key. Objects are in flight together, and so are the dkeys of each, as far
- * as the others leave lanes free. The akeys of a dkey go in turn.
+ * as the others leave lanes (coroutines) free. The akeys of a dkey go in turn.
  *
  * The same walk compares an object with its copy. That finds no data that only the copy has, so
  * both are also measured: their *shape* is a sum over the places that hold data.
@@ -40,7 +40,7 @@ struct object {
 	enum action action;
 	const struct source_object *src, *dst;
 	uint64_t shape;
-	bool differs; /* the copy does, or cannot be read */
+	bool differs; /* the copy differs, or cannot be read */
 };
 
 /* The dkeys of an object, or the akeys of a dkey, page by page. */
@@ -66,7 +66,8 @@ tell(const struct objects_copy *copy)
 
 /* --- values --- */
 
-/* Neighbouring extents add up to the same as one that covers both. */
+/* What these extents add to an object's shape. Neighbouring extents add up to the same as one that
+ * covers both. */
 static uint64_t
 shape_of(const daos_key_t *dkey, const daos_iod_t *iod)
 {
@@ -158,7 +159,8 @@ extents_copy(struct object *obj, daos_key_t *dkey, const daos_iod_t *listed, uin
 	return rc != 0 || rec_nr == 0 ? rc : piece_copy(obj, dkey, &piece, rec_nr * piece.iod_size);
 }
 
-/* DAOS fails to list the extents of a single value, so that kind is tried first. */
+/* Copy the value of one akey. DAOS fails to list the extents of a single value, so that kind is
+ * tried first. */
 static int
 akey_copy(struct object *obj, daos_key_t *dkey, daos_key_t *akey)
 {
@@ -290,8 +292,8 @@ header_fits(const struct objects_copy *copy, daos_obj_id_t header)
 	return rc != -DER_INVAL;
 }
 
-/* If the destination cannot hold a directory's extension, the base gets all names. Every extension
- * has a header. */
+/* Note a widened directory whose extension the destination cannot hold. Its base then gets all
+ * names. Every extension has a header, so this looks at headers. */
 static int
 merge_decide(struct cloning *all, daos_obj_id_t oid)
 {
@@ -369,7 +371,8 @@ pair_copy(struct object obj)
 	return rc == 0 && completes ? object_walk(&obj) : rc;
 }
 
-/* If the source cannot be read, its copy may be the only whole one. */
+/* Punch the copy of an object if it differs from the source. If the source cannot be read, the copy
+ * stays, because it may be the only whole one. */
 static int
 pair_prune(struct object obj)
 {
@@ -429,8 +432,8 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 	struct cloning *all = arg;
 	const daos_obj_id_t oid = all->oids[idx];
 
-	/* Besides a layout, a header has the time, which the clone sets later, and traces of
-	 * renames, which only the source's clients need. */
+	/* Such a header can be left out. Besides a layout, it has only the time, which the clone
+	 * sets later, and traces of renames, which only the source's clients need. */
 	if (oid_is_dir_header(oid) &&
 	    (!header_fits(all->copy, oid) || is_merged(all, dir_of_header(oid)))) {
 		all->copy->done_nr++;

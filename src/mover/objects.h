@@ -10,8 +10,8 @@ struct objects_copy {
 	daos_handle_t dst_coh;
 	struct progress *progress;
 	bool (*skips)(daos_obj_id_t oid, const daos_key_t *dkey); /* NULL: nothing is left out */
-	/* Leave alone the objects that the destination has, and compare each new one with its
-	 * source. -DER_MISMATCH: it differs. */
+	/* Continue an earlier copy: leave alone the objects that the destination has, and compare
+	 * each new one with its source. -DER_MISMATCH: it differs. */
 	bool completes;
 
 	uint64_t total_nr, done_nr, bytes;

@@ -20,11 +20,13 @@ struct source_object {
 	daos_handle_t oh;
 };
 
-/* The lists take the room in *nr or iod_nr, which is at most a page, and give the count there. */
+/* In the listing calls, *nr or iod_nr is the capacity on entry, which is at most the page size
+ * above, and the count on return. */
 struct objects_ops {
 	int (*list)(const struct objects_source *s, daos_obj_id_t *oids, uint32_t *nr,
 		    daos_anchor_t *anchor);
-	/* The akeys of dkey, or with NULL the dkeys. -DER_KEY2BIG: kds[0] has the needed room. */
+	/* List the akeys of dkey, or with NULL the dkeys. -DER_KEY2BIG: kds[0] has the size that
+	 * buf needs. */
 	int (*list_keys)(const struct source_object *obj, daos_key_t *dkey, uint32_t *nr,
 			 daos_key_desc_t *kds, d_iov_t *buf, daos_anchor_t *anchor);
 	/* The extents of the akey iod_name, and the size of its records. */

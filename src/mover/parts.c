@@ -53,7 +53,8 @@ mark_make(const struct copy *c, const struct fs_node *top, uint32_t idx, uint64_
 				       false);
 }
 
-/* ESTALE: all parts have run, but some on another version. */
+/* Subtract from *left_nr the parts that have left a mark of this version. Returns ESTALE if all
+ * parts have run, but some on another version. */
 static int
 marks_count(const struct copy *c, const struct fs_node *top, uint64_t version, uint32_t *left_nr)
 {

@@ -1,4 +1,7 @@
-/* What the mover and its child both do with the public API of DAOS alone. */
+/*
+ * Helpers that the mover and its child process (remote/README.md) both use. They call only the
+ * public API, because the child may run on the libraries of the original DAOS.
+ */
 #ifndef MOVER_PUBLIC_API_H
 #define MOVER_PUBLIC_API_H
 
@@ -59,7 +62,7 @@ container_mount(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t ep
 		   : rc;
 }
 
-/* Release obj unless it has the type; 0 is any. */
+/* Check that obj has this file type, where 0 is any. Otherwise release it, and return an error. */
 static inline int
 type_require(dfs_obj_t *obj, mode_t type)
 {

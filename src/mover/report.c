@@ -77,7 +77,8 @@ reason(int err)
 	return err == EBADMSG ? "the copy differs from the source" : strerror(err);
 }
 
-/* If a server has refused the entry, its own words follow. */
+/* Write the reason for an entry's error. If a server has refused the entry, the server's own words
+ * follow. */
 static void
 reason_write(const struct copy *c, const char *path, int err, char text[REASON_SIZE])
 {
@@ -154,7 +155,8 @@ copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *name, c
 		copy_left_out(c, dir, name, NOTE_UNSUPPORTED);
 }
 
-/* To be freed. Without memory the copy stops, because the user would not hear of the entry. */
+/* Return a new string with the path of an entry. Without memory the copy stops, because the user
+ * would not hear of the entry. */
 static char *
 path_make(struct copy *c, const char *dir_path, const char *name)
 {
@@ -198,7 +200,8 @@ copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const 
 	free(path);
 }
 
-/* Where the destination refuses every attribute, a note on the top stands for the further ones. */
+/* Where the destination refuses every attribute, the notes would grow without end. After
+ * UNSUPPORTED_NOTES_MAX, one note on the top stands for the further ones. */
 void
 copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name, enum note_kind why)
 {

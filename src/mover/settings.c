@@ -11,7 +11,8 @@
 #include "proto/mgmt_defs.h"
 #include "proto/undelete.h"
 
-/* The label, the owner and what depends on the pool or the objects stay behind. */
+/* The numeric properties that a copy gets. The label, the owner and what depends on the pool or the
+ * objects are not copied. */
 static const uint32_t numbers[] = {
     DAOS_PROP_CO_CSUM,
     DAOS_PROP_CO_CSUM_CHUNK_SIZE,
@@ -82,7 +83,8 @@ cont_label_set(daos_handle_t coh, const char *label)
 
 /* --- from a container --- */
 
-/* An administrator's entries stay behind, or they would outlast their removal from the source. */
+/* Add the ACL to the settings. An administrator's entries are left out, or they would outlast their
+ * removal from the source. */
 static int
 acl_get(struct daos_acl *acl, json_t *settings)
 {

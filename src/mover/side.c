@@ -1,4 +1,7 @@
-/* From the text of --src or --dst to a file system and a path in it. */
+/*
+ * Opening the source or the destination of a copy (side.h): from the text of --src or --dst to a
+ * file system and a path in it.
+ */
 #include <inttypes.h>
 #include <daos/common.h>
 
@@ -31,7 +34,8 @@
 
 #define DIRECT_PREFIX "daos://"
 
-/* Where the path has no name without links, the kernel must follow the given one each time. */
+/* Make a path absolute and free of links. If the file has no such name, the given path is kept, and
+ * the kernel must follow it each time. */
 static int
 full_name(const char *path, char real[PATH_MAX])
 {
@@ -74,7 +78,7 @@ existing_part(const char *text, char real[PATH_MAX], const char **ret_rest)
 	return 0;
 }
 
-/* Without slashes at the end, except for the root. */
+/* Join two parts of a path. The result has no slash at its end, unless it is the root. */
 static int
 path_join(char path[PATH_MAX], const char *head, const char *rest)
 {
@@ -314,7 +318,8 @@ struct links {
 	uint32_t nr;
 };
 
-/* A link that is merely new, or outside the container, hides nothing of the snapshot. */
+/* Has the snapshot something else where this symbolic link is now? A link that is merely new, or
+ * outside the container, hides nothing of the snapshot. */
 static bool
 link_has_changed(const struct links *l, const char *path, const char *target)
 {
@@ -334,7 +339,8 @@ link_has_changed(const struct links *l, const char *path, const char *target)
 	return rc == EINVAL || (rc == 0 && strcmp(old, target) != 0);
 }
 
-/* Each component that has a slash behind it, and the targets of those that are links. */
+/* Check each component of a path that has a slash behind it, and the targets of those that are
+ * links. */
 static int
 links_walk(struct links *l, char *path)
 {
@@ -470,8 +476,8 @@ container_create(struct side *s, dfs_attr_t *attr)
 		   : dfs_cont_create_with_label(t->poh, t->cont, attr, uuid, &t->coh, NULL);
 }
 
-/* First with as many groups as the pool has room for, then without classes, then without
- * properties. */
+/* Create the container with as much of the settings as fits the pool: first with as many groups as
+ * the pool has room for, then without classes, then without properties. */
 static int
 container_create_fitting(struct side *s, dfs_attr_t attr)
 {
@@ -494,8 +500,9 @@ container_create_fitting(struct side *s, dfs_attr_t attr)
 	return rc;
 }
 
-/* A container gets its label only when it can be mounted, so a killed run does not block the next
- * one. Several parts may create one at once, and all but the first give theirs up. */
+/* Give a new container its label. It gets that only when it can be mounted, so a killed run does
+ * not block the next one. Several parts may create one at once, and all but the first give theirs
+ * up. */
 static int
 label_claim(struct target *t, const char *label, bool *ret_is_own)
 {
@@ -536,7 +543,8 @@ unprotected_tell(struct mover *mover, daos_handle_t poh, daos_handle_t coh, cons
 	json_array_append_new(mover->notices, text);
 }
 
-/* A plain copy gives all files the default class, so it is protected even if its source is not. */
+/* Give the new container the default rd_fac of its source. A plain copy gives all files the default
+ * class, so it is protected even if its source is not. */
 static void
 default_rd_fac_restore(daos_prop_t *props)
 {

@@ -1,4 +1,8 @@
-/* The source or the destination of a copy or a clone, and a container's settings. */
+/*
+ * A side is the source or the destination of a copy or a clone: a path of this machine, a container
+ * here or in another system, or a bucket. This header also has the functions for a container's
+ * settings.
+ */
 #ifndef MOVER_SIDE_H
 #define MOVER_SIDE_H
 
@@ -12,24 +16,27 @@
 #define DAMAGE_ADVICE                                                                              \
 	"a rank is down (see `daos health check`) or data is lost (see `daos filesystem check`)"
 
-/* Zero-initialise; side_close() in every case. */
+/* Initialize it with zeros, and call side_close() in every case. */
 struct side {
-	struct mover *mover;       /* set by side_parse() */
-	const char *text;          /* as typed */
-	char local[PATH_MAX];      /* absolute, and if possible without links; "" for daos://... */
-	bool exists;               /* local does */
-	bool in_mount, read_only;  /* local is in a FUSE mount; in a read-only one */
-	daos_epoch_t shown_epoch;  /* of the snapshot that dfuse shows at local; 0: none */
-	struct mounts mounts;      /* inside local, */
-	int mounts_err;            /* or why they are not known */
-	struct target t;           /* t.pool is "" if the path leads to no container */
-	uint64_t layout;           /* that a link to a container names; POSIX for daos://... */
-	char path[PATH_MAX];       /* within the container; of s3://BUCKET/PREFIX it is /PREFIX */
-	uuid_t named_cont;         /* t.cont if that is a UUID, and path; */
-	char named_path[PATH_MAX]; /* they stay when the side goes through the kernel */
-	bool is_root;              /* path names the whole container */
-	struct fs fs;      /* after side_mount(); one that has versions tells that at once */
-	bool created;      /* the container, by this run */
+	struct mover *mover;      /* set by side_parse() */
+	const char *text;         /* as typed */
+	char local[PATH_MAX];     /* absolute, and if possible without links; "" for daos://... */
+	bool exists;              /* the path `local` exists */
+	bool in_mount, read_only; /* local is in a FUSE mount; in a read-only one */
+	daos_epoch_t shown_epoch; /* of the snapshot that dfuse shows at local; 0: none */
+	struct mounts mounts;     /* the mounts below local */
+	int mounts_err;           /* why those are not known, or 0 */
+	struct target t;          /* t.pool is "" if the path leads to no container */
+	uint64_t layout;     /* the container's type if a link names it; POSIX for daos://... */
+	char path[PATH_MAX]; /* within the container; of s3://BUCKET/PREFIX it is /PREFIX */
+	/* Copies of t.cont, if that is a UUID, and of path. They stay when the side goes through
+	 * the kernel. */
+	uuid_t named_cont;
+	char named_path[PATH_MAX];
+	bool is_root; /* path names the whole container */
+	/* Valid after side_mount(). A back end with versions tells that even before. */
+	struct fs fs;
+	bool created;      /* this run has created the container */
 	bool must_be_here; /* set before side_parse(), to refuse another system */
 	bool is_remote;    /* HOST:daos://...; t has the names and the uuid, but no handles */
 	struct remote *remote;
@@ -55,8 +62,8 @@ side_has_pool(const struct side *s)
 /* Return the text without a HOST: before daos://. */
 const char *side_url(const char *text);
 
-/* Find out what a text names. `what` names it in errors. With entry, a link at its end is not
- * followed. */
+/* Find out what a text names. `what` is the side's name in errors. With `entry`, a link at the end
+ * of the path is not followed. */
 int side_parse(struct mover *mover, const char *what, const char *text, bool entry, struct side *s);
 /* Open the container of a path whose snapshots are needed, with DAOS_COO_RO or _RW. */
 int side_open_container(struct ui *ui, struct side *s, unsigned flags);
@@ -71,8 +78,8 @@ int side_mounts_require(struct ui *ui, const struct side *s);
 int side_snapshot(struct ui *ui, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
 /*
  * Refuse a path that leads through a symbolic link where the snapshot has something else, because
- * it then names another file than it did. now: the container's present state, if the links of a
- * daos:// path will be followed there; else NULL. entry: as for side_parse().
+ * it then names another file than it did. `now` is the container's present state if the links of a
+ * daos:// path will be followed there, and otherwise NULL. `entry` is as for side_parse().
  */
 int side_links_check(struct ui *ui, const struct side *s, const struct fs *snapshot,
 		     const struct fs *now, bool entry);
@@ -85,8 +92,8 @@ int side_create(struct ui *ui, struct side *s, const json_t *settings);
 /* Tell the user if a container that was just created has no redundancy, although its pool has. */
 void unprotected_tell(struct mover *mover, daos_handle_t poh, daos_handle_t coh, const char *name,
 		      const char *remedy);
-/* Add the mounted container's default classes and chunk size. Of such settings side_create() leaves
- * out, with a notice, what does not fit the pool. */
+/* Add the mounted container's default classes and chunk size to the settings. side_create() leaves
+ * out those that do not fit the pool, with a notice. */
 void side_defaults_add(const struct side *s, json_t *settings);
 /* Mount the open container as a file system that checks no permissions; epoch 0: not a snapshot. */
 int side_mount(struct ui *ui, struct side *s, int access, daos_epoch_t epoch);
@@ -95,10 +102,11 @@ int side_mount_checked(struct ui *ui, struct side *s, int access, daos_epoch_t e
 /* Mount it as a further such file system. Release that with fs_unmount(). */
 int side_mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch,
 		    struct fs *ret);
-/* Accepts any file system, and one that is not mounted. */
+/* Unmount a file system. It accepts any kind, and one that is not mounted. */
 void fs_unmount(struct fs *fs);
 void side_close(struct side *s);
-/* Cut an absolute path in two. The name of the root is "". */
+/* Split an absolute path into its parent and its last name, which it returns. The name of the root
+ * is "". */
 const char *absolute_split(const char *path, char parent[PATH_MAX]);
 /* Open the directory above a side's path. Returns an errno value. */
 int side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name);
@@ -116,7 +124,8 @@ int side_snapshots(struct ui *ui, const struct side *s, struct dfs_snapshot **re
 		   uint32_t *ret_nr);
 int side_snapshot_create(struct ui *ui, const struct side *s, char *name, daos_epoch_t *ret_epoch);
 int side_snapshot_destroy(struct ui *ui, const struct side *s, daos_epoch_t epoch);
-/* Pause, unless the handles of a process that was just killed must be closed by now. */
+/* Pause before another attempt, because the handles of a process that was just killed may still be
+ * open. Returns false once the wait has been long enough. */
 bool handles_await(uint32_t *waited_ms);
 
 /* --- side_remote.c --- */

@@ -1,7 +1,7 @@
 /*
- * libdfs takes the times of a large file from the newest write to its object. A clone and a
- * rollback write objects, so they set the times afterwards. An S3 object would otherwise lose its
- * headers and its ETag.
+ * Restoring the times of files after a clone or a rollback. libdfs takes the times of a large file
+ * from the newest write to its object. A clone and a rollback write objects, so they set the times
+ * afterwards. An S3 object would otherwise lose its headers and its ETag.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -73,8 +73,10 @@ struct rollback {
 	uint64_t end_ns; /* a file that is newer has had another writer */
 	char *paths[FS_PAGE_NR];
 	uint32_t nr;
-	int rc;         /* it ends the walk */
-	int skipped_rc; /* of a file or directory, which must not cost the others their times */
+	int rc; /* an error that ends the walk */
+	/* The error of one file or directory. The walk goes on, so that the others get their
+	 * times. */
+	int skipped_rc;
 };
 
 static void
@@ -120,7 +122,8 @@ objects_restore(struct rollback *r)
 		free(r->paths[--r->nr]);
 }
 
-/* The walk does not measure files, so those with an array have the size 0. */
+/* Collect the files that may be S3 objects with an array. The walk does not measure files, so those
+ * with an array have the size 0. */
 static enum dfs_walk_next
 rollback_visit(struct dfs_walk *w, struct dfs_found *f)
 {

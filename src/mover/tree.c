@@ -37,14 +37,15 @@ enum {
 struct job {
 	struct job *next;
 	struct dir *dir;
-	struct fs_entry *entry; /* NULL: the next page */
+	struct fs_entry *entry; /* NULL if the job is the directory's next page */
 };
 
 struct dir {
 	struct copy_dir pair;
-	struct dir *parent; /* NULL: the top */
+	struct dir *parent; /* NULL for the top of a walk */
 	_Atomic uint64_t ref_nr;
-	/* From a backup: its manifest has given the names up to this one, and perhaps all. */
+	/* In a copy from a backup: the last name that the manifest has given, and whether it has
+	 * given all. */
 	char last_recorded[NAME_MAX + 1];
 	bool records_ended;
 	bool is_begun;    /* a page has been copied */
@@ -71,8 +72,9 @@ struct inode {
 	uint64_t version; /* version_of() what was copied */
 	bool done;
 	struct file_sum sum;
-	char *path;          /* of the copy, below the top; NULL: there is none */
-	struct job *waiting; /* until done */
+	/* The path of the copy, below the top, or NULL if there is no copy. */
+	char *path;
+	struct job *waiting; /* the jobs of the other names, until done */
 };
 
 struct tree {
@@ -111,7 +113,7 @@ job_push(struct tree *t, struct job *job)
 	pthread_mutex_unlock(&t->lock);
 }
 
-/* NULL: all is done. */
+/* Wait for a job. Returns NULL when all is done. */
 static struct job *
 job_pop(struct tree *t)
 {
@@ -127,7 +129,7 @@ job_pop(struct tree *t)
 	return job;
 }
 
-/* NULL: there is no memory, which has been reported. */
+/* Returns NULL without memory, and has then reported that. */
 static struct job *
 entry_job_create(struct tree *t, struct dir *dir, const struct fs_entry *entry)
 {
@@ -234,7 +236,8 @@ inner_walk_end(struct tree *t, struct dir *dir)
 	c->mode = t->mode;
 }
 
-/* No job is left, so this thread has the copy to itself. */
+/* End the walk below `top`, and begin that of the next backup that was put aside. No job is left,
+ * so this thread has the copy to itself. */
 static void
 walk_end(struct tree *t, struct dir *top)
 {
@@ -278,7 +281,8 @@ dir_put(struct tree *t, struct dir *dir)
 	}
 }
 
-/* The source can contain the destination in a way that no path shows: through a mount of it. */
+/* Is this directory the destination? The source can contain that in a way that no path shows:
+ * through a mount of it. */
 static bool
 is_destination(const struct tree *t, const struct fs_node *parent, const struct fs_entry *e)
 {
@@ -313,7 +317,7 @@ subdir_describe(struct copy *c, struct dir *dir, const char *name)
 	return rc != 0 ? rc : link_notice(c, &dir->pair, "", &dir->pair.src);
 }
 
-/* A listing that tells types gives no attributes. */
+/* Open a subdirectory. A listing that tells types gives no attributes, so they are read here. */
 static int
 subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
 {
@@ -340,8 +344,9 @@ subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
 	return 0;
 }
 
-/* Name an entry of a complete backup that its manifest lacks. False: an earlier run has stored it,
- * and a listing has hidden it from the run that should have removed it. */
+/* Decide about an entry of a complete backup that its manifest lacks, and tell the user. Returns
+ * false if it is not to be copied: an earlier run has stored it, and a listing has hidden it from
+ * the run that should have removed it. */
 static bool
 unrecorded_admit(struct copy *c, const struct dir *dir, const char *name,
 		 const struct fs_node *node)
@@ -478,8 +483,9 @@ version_of(const struct stat *st)
 	return hash_bytes(v, sizeof(v), 0);
 }
 
-/* A new file can get the number of a deleted one, and damage to a backup can join the names of
- * different files. So can the objects of different runs, unless a manifest says that they agree. */
+/* Can this name be a link to the copy that the inode has? A new file can get the number of a
+ * deleted one, and damage to a backup can join the names of different files. So can the objects of
+ * different runs, unless a manifest says that they agree. */
 static bool
 inode_fits(const struct inode *inode, struct copy_item *item)
 {
@@ -541,7 +547,8 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 
 /* --- the threads --- */
 
-/* With lane_nr of the worker's buffers, from `lane` on. */
+/* Copy an entry that is no directory. It uses lane_nr of the worker's buffers, from that of `lane`
+ * on. */
 static void
 entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct fs_node *opened,
 	   uint32_t lane, uint32_t lane_nr)
@@ -572,8 +579,9 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 		item_copy(&item);
 }
 
-/* Open an entry whose size and time a listing has told. One of another program that the destination
- * already has takes no request. FS_PASSED: it has it, or it belongs to another part. */
+/* Open an entry whose size and time a listing has told. If another program has written it and the
+ * destination already has it, that takes no request. Returns FS_PASSED in that case, and if the
+ * entry belongs to another part. */
 static int
 listed_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, struct fs_node *ret)
 {
@@ -603,7 +611,8 @@ listed_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, stru
 	return rc;
 }
 
-/* A file that has got or lost a link or a name between two parts may have belonged to neither. */
+/* Is the copy of this file missing or outdated after all parts have run? A file that has got or
+ * lost a link or a name between two parts may have belonged to neither. */
 static bool
 parts_have_missed(const struct copy *c, const struct copy_dir *dir, const struct fs_entry *e)
 {
@@ -617,7 +626,8 @@ parts_have_missed(const struct copy *c, const struct copy_dir *dir, const struct
 		 time_ns(e->st.st_ctim) > time_ns(there.st_ctim)));
 }
 
-/* Get the attributes of an entry. False: it is left out, or has been reported. */
+/* Get the attributes of an entry. Returns false if it is left out, or an error has been
+ * reported. */
 static bool
 entry_examine(struct worker *w, struct fs_entry *e, struct fs_node *ret_opened)
 {
@@ -694,7 +704,8 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
-/* Only one thread has the next page of a directory. */
+/* Get the next page of a directory, from the manifest first and then from a listing. Only one
+ * thread at a time has that job. */
 static int
 page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 {
@@ -718,8 +729,9 @@ page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 	return dir->pair.src.fs->ops->list(&dir->pair.src, w->page, ret_nr);
 }
 
-/* No file of a backup may be copied without its manifest, so a lookup stands in for the later pages
- * of a long listing. One that tells types is sorted, and has usually passed the name. */
+/* Is this directory the top of a backup? No file of a backup may be copied without its manifest, so
+ * if the listing has further pages, BACKUP_DIR is looked up. A listing that tells types is sorted,
+ * and has usually passed that name. */
 static bool
 page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 {
@@ -861,7 +873,7 @@ count_entry(const struct fs_level *l, struct fs_entry *e)
 	return ++t->total_nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
 }
 
-/* The copy reports what cannot be read. */
+/* Errors are ignored here, because the copy reports what cannot be read. */
 static int
 count_later(const struct fs_level *l, const struct fs_entry *e)
 {

@@ -7,8 +7,8 @@
 enum ui_error { UI_PLAIN, UI_DER, UI_ERRNO, UI_MORE };
 
 struct ui {
-	/* Record why the run has failed, and return its status. The text is followed by nothing, or
-	 * by the description of the code. UI_MORE appends to the last error. */
+	/* Record why the run has failed, and return its status. With UI_DER and UI_ERRNO, the
+	 * description of the code follows the text. UI_MORE appends to the last error. */
 	int (*fail)(struct ui *ui, enum ui_error kind, int code, const char *text);
 	struct progress (*progress_begin)(struct ui *ui, const char *what, const char *unit);
 	/* The functions of these names in toolkit/target. They record their errors. */

@@ -26,10 +26,11 @@
 #include "base/time_units.h"
 
 enum {
-	/* It also changes with every feature that clients need, since libraries share the handles.
-	 */
+	/* The version of the protocol. It also changes with every feature that clients need,
+	 * because the libraries share dfuse's handles. */
 	IL_VERSION = 18,
-	/* Of the segments. A successor keeps them if it can, for the calls that are under way. */
+	/* The version of the segments' layout. A dfuse that takes the mount over keeps the segments
+	 * if it can, for the calls that are under way. */
 	IL_MEMORY_VERSION = 12,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
@@ -37,19 +38,19 @@ enum {
 	IL_BUSY_NR = 1 << 16,
 	IL_MAILBOX_NR = 1024,
 	IL_WRITE_NR = 1024,
-	/* Every kernel sends an append of this size and so many pages in one request. */
+	/* Every kernel sends an append of at most this size and this many pages in one request. */
 	IL_APPEND_BYTES = 1 << 20,
 	IL_APPEND_PAGES = 256,
 	IL_CALL_BYTES_MAX = 0x7ffff000, /* the kernel shortens longer calls */
-	IL_CLAIM_S = 10,                /* dfuse ignores a mailbox that was claimed earlier */
+	IL_CLAIM_S = 10, /* dfuse ignores a mailbox that was claimed longer ago than this */
 };
 
 /* Requests by getxattr() on any path of the mount. */
 #define IL_XATTR        "system.daos."
 #define IL_XATTR_MOUNT  IL_XATTR "mount"  /* struct il_mount */
-#define IL_XATTR_POOL   IL_XATTR "pool"   /* global handles: the pool's, */
-#define IL_XATTR_CONT   IL_XATTR "cont"   /* the container's, */
-#define IL_XATTR_DFS    IL_XATTR "dfs"    /* and that of the DFS mount */
+#define IL_XATTR_POOL   IL_XATTR "pool"   /* the global handle of the pool */
+#define IL_XATTR_CONT   IL_XATTR "cont"   /* that of the container */
+#define IL_XATTR_DFS    IL_XATTR "dfs"    /* that of the DFS mount */
 #define IL_XATTR_CALLER IL_XATTR "caller" /* the pid_t by which dfuse knows the thread */
 /* For fremovexattr(), followed by an index of il_shared.writes: see fuse/bypass/appends.c. */
 #define IL_XATTR_TURN IL_XATTR "turn."
@@ -73,7 +74,7 @@ static_assert(sizeof(IL_PLACEHOLDER_NAME) > NAME_MAX + 1);
 
 /* For a write that the library makes as a client of its own. EBUSY: only the mount may make it. */
 #define IL_IOC_DESCRIBE _IOR(0xA3, 6, struct il_object)
-/* A write of this file has failed, and its record has stayed. */
+/* Tells dfuse that a write of this file has failed, and that its struct il_write is still there. */
 #define IL_IOC_CUT _IO(0xA3, 7)
 
 /* Flags in the number of IL_IOC_ADOPT. */
@@ -90,33 +91,38 @@ enum il_refusal {
 	IL_NO_MEMORY,
 };
 
-/* No lease is longer; a library asks for a new one to write when less is left; and one that has not
- * got one to read waits that long. */
+/* No lease of il_file.read_ms or write_ms is longer than IL_LEASE_MS. A library asks for a new
+ * lease to write when less than IL_RENEW_MS is left. After a lease to read was refused, it waits
+ * for IL_REFUSED_MS before it asks again. */
 enum { IL_LEASE_MS = 5000, IL_RENEW_MS = 1400, IL_REFUSED_MS = 250 };
 
+/* What dfuse tells a library about the mount. */
 struct il_mount {
 	uint32_t version;
-	uint32_t refusal;
-	int32_t shm_id, state_shm_id;
-	uint32_t uid, gid;   /* the caller's, in the user namespace of dfuse */
-	uint32_t attr_ms;    /* how long the kernel keeps attributes */
-	uint32_t missing_ms; /* how long it remembers that a name does not exist */
-	uint32_t data_ms;    /* how long it serves data without asking again */
-	uint32_t coherent;   /* it does both only under delegations, and so do the libraries */
-	uint32_t hard;       /* calls wait for absent servers without limit */
-	uint32_t delays;     /* it delays changes of names and closed files */
-	uint32_t gathers;    /* it delays the writes of the files that it has created */
-	uint64_t cookie;
+	uint32_t refusal;             /* enum il_refusal */
+	int32_t shm_id, state_shm_id; /* the segments il_shared and il_state */
+	uint32_t uid, gid;            /* the caller's, in the user namespace of dfuse */
+	uint32_t attr_ms;             /* how long the kernel keeps attributes */
+	uint32_t missing_ms;          /* how long it remembers that a name does not exist */
+	uint32_t data_ms;             /* how long it serves data without asking again */
+	/* It keeps attributes and data only under delegations, and so do the libraries. */
+	uint32_t coherent;
+	uint32_t hard;    /* calls wait for absent servers without limit */
+	uint32_t delays;  /* it delays changes of names and closed files */
+	uint32_t gathers; /* it delays the writes of the files that it has created */
+	uint64_t cookie;  /* a random number with which both segments begin */
 	char agent_dir[256];
-	/* For a guest, who is neither the owner nor root: what to open, as UUIDs. Else empty. */
+	/* A guest, who is neither the mount's owner nor root, opens the pool and the container
+	 * itself, by these UUIDs. For other callers they are empty. */
 	char pool[DAOS_UUID_STR_SIZE], cont[DAOS_UUID_STR_SIZE];
 	char snapshots[NAME_MAX + 1]; /* a name that dfuse may show in every directory */
 	char path[PATH_MAX];
 };
 
+/* A file as dfuse describes it to a library. `global` holds its handle for libdfs. */
 struct il_object {
-	uint64_t ino;      /* 0: none */
-	uint32_t file_idx; /* open files: the index in il_shared.files */
+	uint64_t ino;      /* 0 if there is no such description */
+	uint32_t file_idx; /* for an open file: its index in il_shared.files */
 	uint32_t len;
 	char global[IL_OBJECT_BYTES];
 };
@@ -126,18 +132,22 @@ struct il_file {
 	_Atomic uint64_t ino;
 	_Atomic uint32_t flags;     /* written by dfuse alone */
 	_Atomic uint32_t version;   /* either side increments it after a change of the data */
-	_Atomic bool contended;     /* for file positions (preload/position.c), like moves */
+	_Atomic bool contended;     /* a process has held the turn in `moves` for too long */
 	_Atomic uint16_t writer_nr; /* direct writes under way; dfuse may reset it */
+	/* Counts the moves of the file's position, and is odd while a process has the turn to move
+	 * it (preload/position.c). */
 	_Atomic uint32_t moves;
-	/* In il_now_ms(): until when dfuse's delegations let libraries keep data, and write. */
+	/* Until when, by il_now_ms(), dfuse's delegations let libraries keep the file's data, and
+	 * write it. */
 	_Atomic uint32_t read_ms, write_ms;
 	_Atomic uint32_t refused_ms; /* until when IL_IOC_READ would be in vain */
 	_Atomic uint32_t read_kib;   /* what the libraries have read of this version of the file */
 	_Atomic uint64_t read_parts; /* a bit for each 64th of the file that they have read in */
-	/* Wall clock: a library sets it after a write, and dfuse clears it. */
+	/* The time of the last direct write, by the wall clock. A library sets it, and dfuse clears
+	 * it. */
 	_Atomic uint64_t written_ns;
-	/* Not 0: the mount holds locks on the file, and its I/O is bound to this session. A library
-	 * reads it before the flags. */
+	/* If it is not 0, the mount holds locks on the file, and the file's I/O is bound to this
+	 * session. A library reads it before the flags. */
 	_Atomic uint64_t session;
 };
 
@@ -152,7 +162,8 @@ enum {
 	IL_FILE_FITS = 1 << 3, /* the page cache can hold the file */
 };
 
-/* All but IL_IDLE say that the thread is in an open() of the library. dfuse fills in object. */
+/* What a thread is doing, as its mailbox says. All but IL_IDLE mean that it is in an open() of the
+ * library, for which dfuse fills in il_mailbox.object. */
 enum il_purpose {
 	IL_IDLE,
 	IL_OPENS,
@@ -174,9 +185,10 @@ struct il_creation {
 
 #define IL_CALL_NUMBERED (1U << 31)
 
-/* What one thread tells dfuse beside a system call. Thread tid uses mailbox tid % IL_MAILBOX_NR. */
+/* A mailbox is what one thread tells dfuse beside a system call. The thread with the id tid uses
+ * mailbox tid % IL_MAILBOX_NR. */
 struct il_mailbox {
-	_Atomic uint64_t claim; /* il_claim(); 0: free */
+	_Atomic uint64_t claim; /* the result of il_claim(), or 0 if the mailbox is free */
 	_Atomic uint32_t purpose;
 	/* With IL_CALL_NUMBERED: it differs from that of the thread's earlier calls. */
 	_Atomic uint32_t call_nr;
@@ -191,11 +203,13 @@ struct il_write {
 	pthread_mutex_t running;
 	_Atomic uint64_t name; /* dc_array_write_name(); it is set last */
 	_Atomic uint64_t ino, off, len;
-	_Atomic uint64_t cut;    /* dc_cut.cell */
-	_Atomic uint64_t turn;   /* not 0: the write needs a turn among the file's appends */
+	_Atomic uint64_t cut; /* dc_cut.cell */
+	/* If it is not 0, the write needs a turn among the file's appends
+	 * (fuse/bypass/appends.c). */
+	_Atomic uint64_t turn;
 	_Atomic bool has_failed; /* it has returned an error, and has moved no position */
-	_Atomic bool has_offset; /* its call moves no position either */
-	_Atomic int32_t pid;     /* 0: dfuse knows the process by another id */
+	_Atomic bool has_offset; /* its call names an offset, and so moves no position either */
+	_Atomic int32_t pid;     /* 0 if dfuse knows the process by another id */
 };
 
 /* What every user may read, and only dfuse writes. */
@@ -206,30 +220,32 @@ struct il_state {
 	/* While the mount holds locks, dfuse has to check who changes a name. */
 	_Atomic bool holds_locks;
 	bool unused_too;
-	/* The IL_VERSION of the libraries that may bypass the mount; 0: none. A successor of an
-	 * earlier version leaves it at 0. */
+	/* The IL_VERSION of the libraries that may bypass the mount, or 0 for none. A dfuse of an
+	 * earlier version that takes the mount over leaves it at 0. */
 	_Atomic uint8_t serves;
-	/* Of the locks in the home container, or 0. A lock may protect any file, so every direct
-	 * write runs in it. */
+	/* The session of the locks in the mount's own container, or 0. A lock may protect any file,
+	 * so every direct write runs in that session. */
 	_Atomic uint64_t lock_session;
-	/* Not 0: dfuse has delayed changes, which a direct write could overtake or outlive. A
-	 * refusal of changes after their loss counts as one more. */
+	/* If it is not 0, dfuse has delayed changes, which a direct write could overtake or
+	 * outlive. While dfuse refuses changes after a loss, that counts as one more. */
 	_Atomic uint32_t unstored_nr;
-	/* As dfuse has measured it, or 0. A library may make no request that is small enough. */
+	/* The round trip to the servers as dfuse has measured it, or 0. A library may never make a
+	 * request that is small enough to measure it. */
 	_Atomic uint32_t round_trip_us;
 };
 
-/* The owner and root have one of these. Each guest has another, of which only writes and files are
- * used. */
+/* The segment that libraries may write. The mount's owner and root share one. Each guest has
+ * another, of which only `writes` and `files` are used. */
 struct il_shared {
 	uint64_t cookie;
 	_Atomic uint32_t generation; /* a dfuse that takes the mount over increments it */
-	/* Of the owner's segment: whoever knows it has access to the segment. Each dfuse draws its
-	 * own. */
+	/* Only in the owner's segment: a request that names this number proves access to the
+	 * segment. Each dfuse draws its own. */
 	_Atomic uint64_t secret;
-	_Atomic uint64_t write_nr; /* of writes: 0 until dfuse has prepared them */
+	_Atomic uint64_t write_nr; /* the length of `writes`; 0 until dfuse has prepared them */
 	struct il_write writes[IL_WRITE_NR];
-	_Atomic uint64_t write_end; /* no record from this one on has ever been used */
+	/* No element of `writes` from this index on has ever been used. */
+	_Atomic uint64_t write_end;
 	uint8_t unused[(24 << 16) - 24 - IL_WRITE_NR * sizeof(struct il_write)];
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
@@ -238,7 +254,7 @@ struct il_shared {
 	uint8_t unused_end[8 << 14];
 };
 
-/* Wraps around after 49 days: compare with il_before(). */
+/* The time in milliseconds. It wraps around after 49 days, so compare it with il_before(). */
 static inline uint32_t
 il_now_ms(void)
 {
@@ -267,7 +283,8 @@ il_claim_holds(uint64_t claim)
 	return claim != 0 && il_before((uint32_t)claim, IL_CLAIM_S * 1000);
 }
 
-/* The kernel takes the owner out of a robust mutex when that dies. */
+/* Does a living thread hold this robust mutex? The kernel takes the owner out of one when that
+ * dies. */
 static inline bool
 il_is_held(const pthread_mutex_t *mutex)
 {

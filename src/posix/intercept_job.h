@@ -1,6 +1,7 @@
 /*
- * How a thread under a library tells dfuse its batch job. dfuse does not see threads end, so it
- * forgets a thread that has not repeated the request. A successor learns the jobs in the same way.
+ * How a thread under an interception library tells dfuse its batch job. dfuse does not see threads
+ * end, so the thread repeats the request, and dfuse forgets one that has not. A dfuse that takes
+ * the mount over learns the jobs in the same way.
  */
 #ifndef POSIX_INTERCEPT_JOB_H
 #define POSIX_INTERCEPT_JOB_H

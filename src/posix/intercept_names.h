@@ -1,6 +1,8 @@
 /*
- * The part of intercept.h that serves calls by name. It has a version of its own, so a library and
- * a dfuse that differ only here still share the reads and writes.
+ * The part of the protocol between dfuse and the interception libraries (intercept.h) that serves
+ * calls by name, such as stat() and unlink(). preload/names/README.md has the design. It has a
+ * version of its own, so a library and a dfuse that differ only here still share the reads and
+ * writes.
  */
 #ifndef POSIX_INTERCEPT_NAMES_H
 #define POSIX_INTERCEPT_NAMES_H
@@ -14,12 +16,14 @@ enum {
 	IL_CREATOR_NR = 1 << 12,
 	IL_DEPTH_MAX = 24,
 	IL_DIRECTORY_MS = 1000, /* a library asks again for a directory after this time */
-	IL_LATE_MS =
-	    5000, /* the kernel starts the time of an answer only when its thread next runs */
+	/* A margin for the kernel's caches. The kernel starts the timeout of an answer only when
+	 * the thread that has asked runs again. */
+	IL_LATE_MS = 5000,
 	IL_TAG_BITS = 24,
 };
 
-/* Requests by getxattr() on a directory. Before each, dfuse follows the libraries' changes. */
+/* Requests by getxattr() on a directory. Before each, dfuse applies the libraries' changes to its
+ * cache. */
 #define IL_XATTR_NAMES     IL_XATTR "names"     /* struct il_names_info */
 #define IL_XATTR_DIRECTORY IL_XATTR "directory" /* struct il_directory */
 #define IL_XATTR_UNCACHE   IL_XATTR "uncache"   /* make the kernel drop its attributes */
@@ -29,17 +33,19 @@ enum {
 #define IL_XATTR_CLOSINGS IL_XATTR "closings" /* tell the servers of the closed files now */
 #define IL_XATTR_FINISH   IL_XATTR "finish"   /* + IL_FINISH_FORMAT */
 
-/* The id of a directory, the time of its change, and the id of a file that has lost a name. */
+/* The arguments of IL_XATTR_FINISH: the id of a directory, the time of its change, and the id of a
+ * file that has lost a name. */
 #define IL_FINISH_FORMAT " %lx %lx %lx %lx %lx"
 
 struct il_names_info {
 	uint32_t version;
 	int32_t shm_id;
-	uint64_t now_ms; /* a library in another time namespace cannot use the deadlines */
+	/* dfuse's clock; a library in another time namespace cannot use its deadlines. */
+	uint64_t now_ms;
 };
 
 struct il_directory {
-	uint64_t cookie; /* of il_names */
+	uint64_t cookie; /* il_names.cookie */
 	struct il_object object;
 	daos_obj_id_t oid;
 	uint32_t mode, uid, gid;
@@ -54,15 +60,17 @@ struct il_directory {
 	} steps[IL_DEPTH_MAX];
 };
 
-/* Only the mount's owner and root get this segment. Each dfuse process has its own. */
+/* The shared memory. Only the mount's owner and root get it, and each dfuse process has its own. */
 struct il_names {
 	uint64_t cookie;
-	uint32_t generation;   /* as in il_shared, while this process serves the mount */
-	uint64_t inherited_ms; /* until then the kernel may keep what a predecessor has given it */
-	/* By shared_key: until when the kernel may keep a name, or the attributes of a directory.
-	 * The low bits have il_tag(), or 0 if several keys share the word. */
+	uint32_t generation; /* as in il_shared, while this process serves the mount */
+	/* Until then the kernel may cache what an earlier dfuse has given it. */
+	uint64_t inherited_ms;
+	/* Indexed by il_kept_idx(). The high bits of a word have the time until which the kernel
+	 * may cache a name, or the attributes of a directory. The low bits have il_tag(), or 0 if
+	 * several keys share the word. */
 	_Atomic uint64_t kept[IL_KEPT_NR];
-	_Atomic uint64_t creators[IL_CREATOR_NR]; /* preload/create.c */
+	_Atomic uint64_t creators[IL_CREATOR_NR]; /* see preload/names/create.c */
 	struct dfs_shared dfs;
 };
 
@@ -76,8 +84,8 @@ il_clock_ms(void)
 	return ns_of_time(ts) / MS_NS;
 }
 
-/* Return the index of the word for a key. Directories have words of their own, which the many names
- * would otherwise come to share. */
+/* Return the index in il_names.kept for a key. Directories have words of their own, so that they do
+ * not collide with the many names. */
 static inline uint32_t
 il_kept_idx(struct shared_key key)
 {

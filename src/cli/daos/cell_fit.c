@@ -1,5 +1,8 @@
-/* A cell size that nobody has named follows the class and the chunk size. A chunk that is shorter
- * than a stripe would otherwise leave data members empty, and its parity would take more space. */
+/*
+ * Choosing the erasure code's cell size for a new container. If the user names none, it follows
+ * from the class and the chunk size. A chunk that is shorter than a stripe would otherwise leave
+ * data members empty, and its parity would take more space.
+ */
 #include "cli/daos/cell_fit.h"
 
 #include <stdio.h>

@@ -4,6 +4,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
+/* Fitting the erasure code's cell size of a new container to its chunk size. */
 struct cli;
 
 /* Add a smaller ec_cell_sz to a new container's properties, with a warning, if they name none and

@@ -1,4 +1,7 @@
-/* See cont_destroy.h. */
+/*
+ * The commands daos container destroy, undelete, purge and list --destroyed, and the property
+ * `protect` of a new container.
+ */
 #include "cli/daos/cont_destroy.h"
 
 #include <sys/stat.h>
@@ -136,7 +139,8 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 	return cli_explain(cli, "%s", cont_advice(rc, t->pool, t->cont, "d (destroy)", advice));
 }
 
-/* Scripts read the standard output, so this goes to standard error. */
+/* Tell the user for how long the pool keeps the destroyed container, if it does. Scripts read the
+ * standard output, so this goes to standard error. */
 static void
 kept_tell(const struct target *t)
 {

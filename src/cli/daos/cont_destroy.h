@@ -16,8 +16,8 @@ int run_undelete(struct cli *cli);
 int run_purge(struct cli *cli);
 int run_list_destroyed(struct cli *cli);
 
-/* Turns protect off in the properties, so that a creation that fails can be undone. Returns whether
- * it was on. prop may be NULL. */
+/* Turn `protect` off in the properties of a new container, so that a creation that fails can be
+ * undone. Returns whether it was on. prop may be NULL. */
 bool protect_take(daos_prop_t *prop);
 /* Protects the new, open container. */
 int protect_new(struct cli *cli, const struct target *t);

@@ -75,7 +75,8 @@ check_progress(struct dfs_check *check, const char *step, uint64_t done, uint64_
 			      monotonic_ns());
 }
 
-/* libdfs prints its report. With -j it goes to standard error, so that the output stays JSON. */
+/* Run the scan or the check. libdfs prints the report. With -j that goes to standard error, so that
+ * the output stays JSON. */
 static int
 walk_call(struct cli *cli, const struct target *t, struct walk_args *a)
 {
@@ -179,7 +180,8 @@ run_walk(struct cli *cli, struct walk_args a)
 		a.name = t.rel_path;
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO);
-	/* An errno would not say that the container is UNCLEAN. */
+	/* Open the container once to learn why that fails. The errno value of libdfs would not say
+	 * that the container is UNCLEAN. */
 	if (rc == 0)
 		opened = daos_cont_open(t.poh, t.cont, DAOS_COO_RO, &t.coh, NULL, NULL);
 	if (opened == -DER_NONEXIST) {

@@ -1,4 +1,4 @@
-/* daos filesystem fix-entry, fix-root, fix-sb and upgrade. Each needs the container for itself. */
+/* daos filesystem fix-entry, fix-root, fix-sb and upgrade. Each opens the container exclusively. */
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>

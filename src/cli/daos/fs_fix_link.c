@@ -45,8 +45,8 @@ entries_move(dfs_t *dfs, dfs_obj_t *from, dfs_obj_t *to, uint64_t *moved_nr)
 	return rc;
 }
 
-/* Only the link's owner can enter the new directory, so it shows nobody more than the link did.
- * It may exist, because the command was interrupted. */
+/* Create the directory NAME.hidden beside the link, or open it if an interrupted run has left it.
+ * Only the link's owner can enter the new directory, so it shows nobody more than the link did. */
 static int
 sibling_open(struct fs_target *f, dfs_obj_t *link, dfs_obj_t **ret_dir)
 {
@@ -116,7 +116,8 @@ link_fix(struct cli *cli, struct fs_target *f, dfs_obj_t *dir)
 	return 0;
 }
 
-/* In a mount the link leads away, so its parent names the container. */
+/* Mount the container that holds the link. In a mount, the link's own path leads into the other
+ * container, so the path of its parent is used. */
 static int
 link_open(struct cli *cli, struct fs_target *f)
 {

@@ -90,7 +90,7 @@ target_json(const daos_target_info_t *info)
 			 tier_json(info, DAOS_MEDIA_NVME, "nvme"));
 }
 
-/* nr 0: all targets of the rank. */
+/* Query nr targets of a rank, or all of them if nr is 0, and append the results to `infos`. */
 static int
 targets_query(struct cli *cli, struct target *t, uint32_t rank, const uint32_t *indexes,
 	      uint32_t nr, json_t *infos)
@@ -150,7 +150,7 @@ run_query_targets(struct cli *cli)
 
 /* --- health --- */
 
-/* "unknown" if the caller may not open it. */
+/* Return the name of a container's health, or "unknown" if the caller may not open it. */
 static const char *
 cont_health(struct target *t, const char *uuid)
 {
@@ -193,7 +193,7 @@ conts_add(struct cli *cli, struct target *t, json_t *pool)
 	return rc;
 }
 
-/* rep: NULL if the service has not judged. */
+/* Does the management service's reply count the pool as troubled? `rep` may be NULL. */
 static bool
 is_troubled(const Health__Reply *rep, const json_t *pool)
 {
@@ -203,6 +203,7 @@ is_troubled(const Health__Reply *rep, const json_t *pool)
 	return false;
 }
 
+/* Does a finding that is at least a warning name this container? */
 static bool
 is_named(const Health__Reply *rep, const json_t *pool, const json_t *cont)
 {
@@ -219,7 +220,8 @@ is_named(const Health__Reply *rep, const json_t *pool, const json_t *cont)
 	return false;
 }
 
-/* Findings name a pool or container by its label, or else by its uuid. */
+/* Does `name` mean this pool or container? A finding names one by its label, or else by its
+ * uuid. */
 static bool
 is_called(const char *name, const daos_prop_t *label, const uuid_t uuid)
 {
@@ -261,7 +263,8 @@ health_warn_unreadable(struct cli *cli, const struct target *t)
 	return found;
 }
 
-/* Returns how many of the pool and its containers are not healthy. */
+/* Print the health of a pool and its containers. Returns how many of them are degraded or
+ * UNCLEAN. */
 static uint32_t
 health_print(FILE *out, const Health__Reply *rep, const json_t *pool)
 {

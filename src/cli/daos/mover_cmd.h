@@ -17,7 +17,7 @@ struct cli *cli_of(struct ui *ui);
 
 /* --- mover_options.c --- */
 
-/* Take the options that the command has. Call mover_end() in every case. */
+/* Fill the mover's options from the command line. Call mover_end() in every case. */
 int mover_begin(struct cli *cli, struct mover *ret);
 /* Hand the response to -j, release the rest, and return rc. A signal that the mover has put off
  * ends the process here. */

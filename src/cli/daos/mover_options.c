@@ -1,4 +1,7 @@
-/* From the command line to the mover's options, and from its messages to the terminal. */
+/*
+ * The options of the commands that the mover carries out, such as copy and backup. This file
+ * converts them to a struct mover_options, and prints the mover's messages.
+ */
 #include <stdlib.h>
 
 #include "cli/daos/mover_cmd.h"

@@ -1,4 +1,7 @@
-/* The commands of the mover. Each prints for people what the response holds for -j. */
+/*
+ * The commands that the mover carries out, such as copy and backup. Each runs the mover, and prints
+ * as text the response that -j shows as JSON.
+ */
 #include <inttypes.h>
 #include <stdcountof.h>
 #include <stdlib.h>

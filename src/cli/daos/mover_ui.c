@@ -1,4 +1,7 @@
-/* The mover's way to the user of a command. */
+/*
+ * The struct ui (mover/ui.h) of the daos command, through which the mover reports errors and
+ * progress.
+ */
 #include "base/list.h"
 #include "cli/daos/mover_cmd.h"
 #include "toolkit/target/explain.h"

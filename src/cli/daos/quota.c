@@ -135,8 +135,12 @@ run_list_quotas(struct cli *cli)
 
 /* --- setting limits --- */
 
-/* *project: 0 for a new one, and then its number. A new one counts for the user of the project
- * `within`. s NULL: forget the project. */
+/*
+ * Set the limits of the container or of a project. If s is NULL, the project is forgotten.
+ *
+ * *project is 0 to create a project, and then receives its number. A new project counts for the
+ * user of the project `within`.
+ */
 static int
 limit_set(struct target *t, enum quota_kind kind, const char *path, const struct quota_setting *s,
 	  uint32_t within, uint32_t *project)
@@ -163,6 +167,8 @@ limit_set(struct target *t, enum quota_kind kind, const char *path, const struct
 
 static const char *const prop_names[] = {"quota", "quota_files"};
 
+/* Move the quota properties from a list of properties into `s`. Afterwards *list holds the other
+ * properties, or is NULL. */
 static int
 list_take(struct cli *cli, const char **list, bool with_values, struct quota_setting *s)
 {
@@ -278,8 +284,8 @@ const struct cli_opt fs_remove_quota_opts[] = {DIR_OPTS, {0}};
 struct directory {
 	dfs_obj_t *parent;
 	const char *name;
-	uint32_t project; /* 0: it is in no project directory */
-	uint32_t within;  /* its project, also if that is a user's */
+	uint32_t project; /* the project directory that it is in, or 0 */
+	uint32_t within;  /* the project in its object id, which may be a user's */
 	bool is_nested;   /* its parent is in a project directory */
 };
 
@@ -328,7 +334,8 @@ project_of_row(const json_t *row)
 	return (uint32_t)json_integer_value(json_object_get(row, "project"));
 }
 
-/* Several rows can have one path, after a project directory was renamed or deleted. */
+/* Find the row of a project by its number. The path would not do: several rows can have one path,
+ * after a project directory was renamed or deleted. */
 static json_t *
 project_row(const json_t *report, uint32_t project)
 {
@@ -415,7 +422,8 @@ run_fs_set_quota(struct cli *cli)
 	return rc;
 }
 
-/* A directory that is gone is found by the path that it had when its quota was set. */
+/* Remove a directory's quota. If the directory is gone, its project is found by the path that it
+ * had when the quota was set. */
 int
 run_fs_remove_quota(struct cli *cli)
 {

@@ -13,9 +13,8 @@ struct quota_setting {
 };
 
 /*
- * Parse the quota properties. The properties `quota` and `quota_files` are not among those of
- * <daos_prop.h>. These take them out of a list "name:value,..." or "name,...". *list becomes the
- * rest, or NULL if only they were in it.
+ * Take the properties `quota` and `quota_files` out of a list "name:value,..." or "name,...". They
+ * are not among those of <daos_prop.h>. *list becomes the rest, or NULL if nothing else was in it.
  */
 int quota_props_take(struct cli *cli, const char **list, struct quota_setting *s);
 int quota_names_take(struct cli *cli, const char **list, struct quota_setting *s);
@@ -25,8 +24,8 @@ int quota_props_set(struct cli *cli, struct target *t, const struct quota_settin
  * value, text}]. */
 json_t *quota_props_get(struct target *t, const struct quota_setting *s, bool all);
 
-/* Reports (toolkit/reports/quota.h) of the open container, and of the connected pool's containers.
- * NULL if the servers cannot tell. */
+/* Fetch the report (toolkit/reports/quota.h) of the open container. pool_usage_fetch() does so for
+ * all containers of the connected pool. Both return NULL if the servers cannot tell. */
 json_t *cont_usage_fetch(struct target *t, bool overhead);
 /* Say what the quota in a POSIX container's row leaves for files. */
 void quota_usable_print(FILE *out, const struct target *t, const json_t *row);
@@ -36,7 +35,8 @@ void usage_merge(json_t *cont, json_t *row);
 
 int run_fs_set_quota(struct cli *cli);
 int run_fs_remove_quota(struct cli *cli);
-/* Return what follows "failed to ..." when the service has refused an owner or a group; else "". */
+/* Return the advice to append to an error when the service has refused an owner or a group because
+ * of quotas. It is "" unless `applies` is set. */
 const char *quota_owner_advice(bool applies);
 
 int run_list_quotas(struct cli *cli);

@@ -43,7 +43,8 @@ keys_fail(struct cli *cli, int rc, const char *verb)
 	    verb, s3_keys_label(label));
 }
 
-/* A date must read back as it was written, which 2030-02-31 does not. */
+/* Parse --expires, which is a duration or a date. A date must read back as it was written, which
+ * 2030-02-31 does not. */
 static int
 expiry_take(struct cli *cli, const char *text, struct s3_key *key)
 {
@@ -153,7 +154,8 @@ key_order(const void *left, const void *right)
 	return a->created != b->created ? (a->created < b->created ? -1 : 1) : strcmp(a->id, b->id);
 }
 
-/* The secret's column comes before those of the limits, which appear only if a key has any. */
+/* Print the table of keys. The secret's column comes before those of the limits, which appear only
+ * if a key has any. */
 static void
 keys_show(struct cli *cli, struct s3_key *keys, uint32_t nr)
 {

@@ -46,7 +46,7 @@ damage_note(struct dfs_walk *w, const char *path, int rc)
 	((struct damage_search *)w)->rc = -DER_DATA_LOSS;
 }
 
-/* By id, and the lowest link count last. */
+/* Order names by object id, and within an id with the lowest link count last. */
 static int
 seen_cmp(const void *a, const void *b)
 {
@@ -56,6 +56,7 @@ seen_cmp(const void *a, const void *b)
 		   ?: (x->nlink < y->nlink) - (x->nlink > y->nlink);
 }
 
+/* Return -DER_DATA_LOSS if an object has more names than its link count allows. */
 static int
 names_count(struct seen_name *v, size_t nr)
 {
@@ -70,7 +71,8 @@ names_count(struct seen_name *v, size_t nr)
 	return 0;
 }
 
-/* The sizes suffice, because the rollback itself fails on an array that has lost only a part. */
+/* Reading the size of each file is enough, because the rollback itself fails on an array that has
+ * lost only a part. */
 int
 snapshot_check(const struct target *t, daos_epoch_t epoch)
 {

@@ -109,7 +109,7 @@ run_server_version(struct cli *cli)
 struct net_test {
 	struct cli *cli;
 	uint64_t size_bytes, in_flight, rep_nr;
-	uint32_t *ranks, rank_nr; /* none: all */
+	uint32_t *ranks, rank_nr; /* the ranks to test; with none, all are tested */
 	uint32_t *tags, tag_nr;
 	struct cli_table *table;
 	json_t *results;
@@ -216,7 +216,8 @@ result_add(struct net_test *t, int rc, double seconds)
 	json_array_append_new(t->results, result);
 }
 
-/* The first round trip makes the connection, and does not count. */
+/* Measure the round trips to one endpoint. The first one makes the connection, and does not
+ * count. */
 static void
 endpoint_test(struct net_test *t)
 {

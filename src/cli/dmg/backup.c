@@ -28,7 +28,8 @@ write_all(int fd, const uint8_t *data, size_t len)
 	return fsync(fd) == 0 ? 0 : errno;
 }
 
-/* An older backup of that name stays until the new one is whole. Returns an errno value. */
+/* Write a file through a temporary one, so that an older backup of that name stays until the new
+ * one is complete. Returns an errno value. */
 static int
 file_replace(const char *path, const uint8_t *data, size_t len)
 {

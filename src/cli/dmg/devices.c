@@ -5,7 +5,8 @@
 
 #include "cli/dmg/dmg.h"
 
-/* Without --host all servers are asked, and those that do not have the device say so. */
+/* Send a request about one device to the server of --host. Without that option all servers are
+ * asked, and those that do not have the device say so. */
 static int
 device_call(struct cli *cli, const char *method, json_t *req, const char *what)
 {

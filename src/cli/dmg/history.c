@@ -74,7 +74,8 @@ passes(const struct filter *f, const json_t *e)
 
 enum { CELL_LEN = 1100 };
 
-/* Joins those of two members that are not empty. */
+/* Join two members of an entry with a separator. If one of them is empty, only the other is
+ * returned. */
 static const char *
 joined(const json_t *e, const char *first, const char *separator, const char *second,
        char text[CELL_LEN])

@@ -63,7 +63,8 @@ key_of_file(struct cli *cli, const char *path, json_t **ret_key)
 	return 0;
 }
 
-/* A name may have had earlier keys, so a revoked one counts only if there is no other. */
+/* Find the key that has this id or name. A name may have had earlier keys, so a revoked one counts
+ * only if there is no other. */
 static int
 key_of_word(struct cli *cli, const char *word, json_t **ret_key)
 {

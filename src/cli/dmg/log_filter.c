@@ -20,7 +20,8 @@ time_of(const struct tm *tm)
 	return (uint32_t)(tm->tm_hour * 10000 + tm->tm_min * 100 + tm->tm_sec);
 }
 
-/* tm stays as it is if the option is absent. */
+/* Parse an option that is a date or a time into tm, which stays as it is if the option is
+ * absent. */
 static int
 option_parse(struct cli *cli, const char *opt, bool is_date, struct tm *tm)
 {

@@ -7,11 +7,13 @@
 
 #include "toolkit/cmdline/cli.h"
 
-/* Copy it for each log. */
+/* The filter and its state within one log. Use a fresh copy for each log. */
 struct log_filter {
 	uint32_t from, to; /* MMDDhhmmss; a period may span the new year */
 	bool by_day;       /* else only hhmmss count */
-	bool outside;      /* the last line with a time was; lines without one follow it */
+	/* The last line with a time was outside the period. Lines without a time are treated like
+	 * it. */
+	bool outside;
 	bool in_key;
 };
 

@@ -43,7 +43,8 @@ run_pool_list_quotas(struct cli *cli)
 	return 0;
 }
 
-/* In the request, -1 is no limit, and 0 is the default, or else none. */
+/* Add the limit of --size or --files to the request. There, 0 means no limit, except for a user:
+ * for a user, 0 means the default and -1 no limit. */
 static int
 limit_add(struct cli *cli, json_t *req, enum quota_kind kind, enum quota_unit unit)
 {

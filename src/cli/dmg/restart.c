@@ -35,8 +35,8 @@ enum {
 	PROGRESS_S = 10,
 	SERVER_S = 60, /* for daos_server to answer again */
 	STUCK_S = 15,  /* for a degraded pool to begin its resync */
-	ALIVE_S = 3,   /* between two writes of a run that waits */
-	SILENT_S = 10, /* after which another run counts as killed */
+	ALIVE_S = 3,   /* how often a waiting run writes its attribute */
+	SILENT_S = 10, /* a run that has not written for so long counts as killed */
 	FULL_PERCENT = 98,
 	NAMED_MAX = 10,
 };
@@ -46,9 +46,9 @@ struct restart {
 	json_t *plan;
 	json_t *results;
 	json_t *restarted; /* by address: whether that daos_server has restarted */
-	bool marked;       /* the attribute exists, and this run is to remove it */
+	bool marked;       /* ROLLING_RESTART_ATTR exists, and this run has to remove it */
 	char run_attr[sizeof(RUN_ATTR_PREFIX) + UUID_STR_LEN];
-	unsigned alive_nr; /* writes of run_attr */
+	unsigned alive_nr; /* how often run_attr has been written */
 	double alive_s;
 };
 
@@ -78,7 +78,7 @@ poll_pause(struct restart *r, double *said_s)
 	return true;
 }
 
-/* To be freed. */
+/* Format a list of ranks. The caller frees the text. */
 static char *
 ranks_text(const json_t *ranks)
 {
@@ -95,7 +95,7 @@ in_ranks(const json_t *ranks, const json_t *member)
 	return json_array_has(ranks, json_object_get(member, "rank"));
 }
 
-/* One question to one server. It reports nothing. */
+/* Call a method on one server. It prints no error. */
 static int
 ask_host(struct restart *r, const char *host, const char *method, json_t **ret)
 {
@@ -111,7 +111,7 @@ ask_host(struct restart *r, const char *host, const char *method, json_t **ret)
 	return rc;
 }
 
-/* value "": removes the attribute. */
+/* Set a system attribute. The value "" removes it. */
 static int
 attr_set(struct restart *r, const char *name, const char *value)
 {
@@ -132,7 +132,7 @@ mark(struct restart *r, const char *ranks)
 
 /* --- one run at a time --- */
 
-/* Adds the attributes of other runs to an object. */
+/* Add the attributes of the other runs to the JSON object `runs`. */
 static int
 other_runs_get(struct restart *r, json_t *runs)
 {
@@ -176,7 +176,8 @@ run_assert(struct restart *r)
 	return rc == 0 && json_object_size(runs) > 0 ? fail_other_run(r) : rc;
 }
 
-/* Take the place of runs that were killed. One that was only slow ends before its next step. */
+/* Register this run, and remove the attributes of runs that were killed. A run that was only slow
+ * notices this one, and ends before its next step. */
 static int
 run_begin(struct restart *r)
 {
@@ -215,6 +216,7 @@ run_begin(struct restart *r)
 
 /* --- waiting --- */
 
+/* Return the first pool that may lack redundancy, or NULL. */
 static const json_t *
 pool_not_whole(const json_t *pools)
 {
@@ -240,7 +242,8 @@ is_healing(const json_t *pool)
 	       json_array_size(json_object_get(rebuild, "waits_for_ranks")) == 0;
 }
 
-/* A rank cannot resync while what it has missed finds no room. */
+/* Say which pool the restart waits for, and whether it has a full target. A rank cannot catch up
+ * while there is no space for the data that it has missed. */
 static int
 waiting_print(struct restart *r, const char *pool)
 {
@@ -295,7 +298,8 @@ wait_for_redundancy(struct restart *r)
 	return cli_fail(r->cli, -DER_OP_CANCELED, "interrupted; every rank is running");
 }
 
-/* A rank that has failed since the plan was made is trouble, even if no pool misses it. */
+/* Fetch the system's members, and fail if a rank of the plan is no longer joined. That counts even
+ * if no pool uses the rank. */
 static int
 members_get(struct restart *r, json_t **ret_system)
 {
@@ -317,7 +321,8 @@ members_get(struct restart *r, json_t **ret_system)
 	return 0;
 }
 
-/* 1: not yet. Only the rank's own server knows why an engine has given up. */
+/* Check whether a rank has joined again. Returns 0 if so, 1 if not yet, or an error. It asks the
+ * rank's own server, because only that knows why an engine has given up. */
 static int
 rank_poll(struct restart *r, const json_t *before, double waited_s)
 {
@@ -367,7 +372,8 @@ wait_for_ranks(struct restart *r, const json_t *members, const json_t *ranks)
 
 /* --- steps --- */
 
-/* A daos_server that fails to start again leaves its ranks down, so ask it before they stop. */
+/* Ask each daos_server of the step whether it could start again, before its ranks stop. One that
+ * fails to start would leave its ranks down. */
 static int
 servers_check(struct restart *r, const json_t *members, const json_t *ranks)
 {

@@ -8,7 +8,7 @@
 
 /* --- storage --- */
 
-/* "6.4 TB (2 controllers)" */
+/* Write the total of some devices, as in "6.4 TB (2 controllers)". */
 static const char *
 total_text(const json_t *devices, const char *noun, char text[64])
 {
@@ -78,7 +78,7 @@ run_storage_scan(struct cli *cli)
 
 /* --- network --- */
 
-/* As dmg_call_all(). provider NULL: all. */
+/* Scan the networks of all servers, as dmg_call_all() does. A NULL provider means all providers. */
 static int
 dmg_network_scan(struct cli *cli, const char *provider, struct dmg_answers *ret)
 {

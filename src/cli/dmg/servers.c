@@ -18,11 +18,11 @@ static struct {
 	struct conf_control *conf; /* NULL: there is no file */
 	json_t *hosts;             /* NULL: not read yet */
 	uint16_t port;
-	const char *answered; /* the last dmg_call() */
-	const char *first;    /* NULL, or whom dmg_call() asks before the others */
+	const char *answered; /* the host that has answered the last dmg_call() */
+	const char *first;    /* the host that dmg_call() asks before the others, or NULL */
 	uint32_t warned_nr;
 	bool name_checked;
-	json_t *caller; /* NULL: not needed yet */
+	json_t *caller; /* who runs this command; NULL until a change needs it */
 } site;
 
 static void
@@ -128,7 +128,8 @@ name_check(const struct http_answer *a)
 	warnings_print();
 }
 
-/* Under sudo, the history names the person. */
+/* Describe who runs this command, for the system's history. Under sudo it names the user who called
+ * sudo. */
 static json_t *
 caller_json(void)
 {
@@ -149,8 +150,8 @@ caller_json(void)
 			 (json_int_t)(run >> 1));
 }
 
-/* Another system than the configured one answers a question, with a warning, but refuses a change.
- */
+/* Call a method on some servers. A server of another system than the configured one answers a
+ * question, for which dmg warns, but refuses a change. */
 static void
 servers_call(struct http_answer *answers, uint32_t nr, const char *method, const json_t *req,
 	     uint32_t timeout_ms)
@@ -180,7 +181,8 @@ lacks_service(const struct http_answer *a)
 	return json_is_false(json_object_get(a->response, "service_up"));
 }
 
-/* More is better: 0 for a server whose storage is all empty, 2 for one that reaches the service. */
+/* Rank an answer by how much its server knows: 0 if the server's storage is all empty, 2 if it
+ * reaches the management service, and otherwise 1. */
 static int
 knowledge_of(const struct http_answer *a)
 {
@@ -196,8 +198,9 @@ knowledge_of(const struct http_answer *a)
 	return lacks_service(a) ? 0 : 2;
 }
 
-/* The server may only be cut off from the management service, or have lost its storage. One that
- * knows more takes its place, also for the later calls of this command. */
+/* Ask a few other servers after one has answered without the management service. That one may only
+ * be cut off, or have lost its storage. A server that knows more takes its place, also for the
+ * later calls of this command. */
 static void
 ask_others(struct http_answer *a, const char *method, const json_t *req)
 {
@@ -223,8 +226,8 @@ ask_others(struct http_answer *a, const char *method, const json_t *req)
 	}
 }
 
-/* A server that is stopping breaks off the handshake, and one with a wrong clock refuses the
- * certificate. */
+/* Should the next server be asked? That includes one that has turned the connection away: a server
+ * that is stopping breaks off the handshake, and one with a wrong clock refuses the certificate. */
 static bool
 is_unanswered(const struct http_answer *a)
 {

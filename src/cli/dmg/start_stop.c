@@ -26,7 +26,7 @@ wanted(const struct change *c, const json_t *member)
 	return ranks == NULL || json_array_has(ranks, json_object_get(member, "rank"));
 }
 
-/* False: the rank has one already. */
+/* Insert a rank's result in order. Returns false if the rank has one already. */
 static bool
 result_add(struct change *c, json_t *result)
 {
@@ -73,8 +73,9 @@ host_add(struct change *c, json_t *hosts, json_t *host)
 		json_array_append(hosts, host);
 }
 
-/* The servers of the wanted ranks that have no result yet. Without the management service nobody
- * knows which those are: then all that dmg or the server has heard of. */
+/* Add the servers of the wanted ranks that have no result yet to `hosts`. Without the management
+ * service nobody knows which those are, so it then adds all servers that dmg or the answering
+ * server has heard of. */
 static int
 hosts_left(struct change *c, json_t *hosts)
 {
@@ -97,7 +98,8 @@ hosts_left(struct change *c, json_t *hosts)
 	return rc;
 }
 
-/* hosts: taken. */
+/* Call a method on these hosts, and collect their results. It takes over the reference to
+ * `hosts`. */
 static int
 call_hosts(struct change *c, json_t *hosts, const char *method)
 {
@@ -125,7 +127,8 @@ call_hosts_left(struct change *c, const char *method)
 	return rc != 0 ? rc : call_hosts(c, json_incref(hosts), method);
 }
 
-/* The server of a removed rank may still run, and answers for it. */
+/* Drop the results of ranks that are no longer members. The server of a removed rank may still run,
+ * and answers for it. */
 static void
 removed_drop(struct change *c)
 {
@@ -140,7 +143,8 @@ removed_drop(struct change *c)
 	}
 }
 
-/* A wanted rank without a result is on a server that failed to answer. */
+/* Complete the results and free the state. Each wanted rank that has no result gets an error,
+ * usually because its server has not answered. */
 static int
 finish(struct change *c, int rc, json_t **ret)
 {
@@ -182,8 +186,8 @@ dmg_ranks_start(struct cli *cli, json_t *req, json_t **ret)
 	int rc = system_query(&c, "system start failed");
 	bool was_up = service_up(&c);
 
-	/* The host list first: dmg may not reach a server under the address that it calls itself.
-	 */
+	/* Ask the configured host list first, because dmg may not reach a server under the address
+	 * that the server gives for itself. */
 	if (rc == 0 && was_up && (rc = dmg_hosts(cli, &hosts)) == 0)
 		rc = call_hosts(&c, hosts, "system-start");
 	if (rc == 0)

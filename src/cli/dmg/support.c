@@ -54,7 +54,8 @@ goes_on(const struct collection *c)
 
 /* --- files --- */
 
-/* Names come from servers, and must not lead out of the folder. */
+/* Append a name to a path. Names come from servers and must not lead out of the folder, so slashes
+ * and a leading dot are replaced. */
 static void
 path_append(char path[PATH_MAX], const char *name)
 {
@@ -66,7 +67,8 @@ path_append(char path[PATH_MAX], const char *name)
 			*c = '_';
 }
 
-/* A new file, never one that a link leads to. NULL after a failure was noted. */
+/* Create a new file, and never follow a link. After a failure, which it records, it returns
+ * NULL. */
 static FILE *
 file_create(struct collection *c, const char *path)
 {
@@ -103,7 +105,7 @@ file_end(struct collection *c, FILE *file, const char *name)
 		c->count.done++;
 }
 
-/* A string is saved as its text. */
+/* Save a JSON value in a file. A string is saved as its text. */
 static void
 json_save(struct collection *c, const char *dir, const char *name, const json_t *value)
 {
@@ -121,7 +123,8 @@ json_save(struct collection *c, const char *dir, const char *name, const json_t 
 
 /* --- servers --- */
 
-/* NULL after a failure was noted. req: taken. */
+/* Call a method on one server, and take over the reference to `req`. After a failure, which it
+ * records, it returns NULL. */
 static json_t *
 ask(struct collection *c, const char *host, const char *method, json_t *req)
 {
@@ -151,7 +154,8 @@ answer_save(struct collection *c, const char *host, const char *dir, const char 
 		json_save(c, dir, name, response);
 }
 
-/* Up to the size that the log had when it was listed, so that a busy log has an end. */
+/* Fetch a log up to the size that it had when it was listed, so that the collection of a busy log
+ * ends. */
 static void
 log_collect(struct collection *c, const char *host, size_t idx, const json_t *log)
 {
@@ -216,7 +220,8 @@ host_collect(struct collection *c, const char *host)
 
 /* --- other logs of this machine --- */
 
-/* Only text files with the names of logs: keys have other names, or are binary. */
+/* Copy a file of --extra-logs-dir, but only if it is text and is named like a log. Keys have other
+ * names, or are binary. */
 static void
 extra_file_collect(struct collection *c, int dir_fd, const char *name)
 {
@@ -283,7 +288,8 @@ is_empty(const char *path)
 	return dir != NULL && nr <= 2;
 }
 
-/* It must be empty, or else the archive would get whatever lies there. */
+/* Create the target folder. An existing one must be empty, or else the archive would get whatever
+ * lies there. */
 static int
 folder_prepare(struct collection *c)
 {

@@ -103,9 +103,9 @@ run_system_get_attr(struct cli *cli)
 static const struct system_prop {
 	const char *key;
 	const char *description;
-	const char *member;    /* of the answer of server-version */
-	const char *fixed;     /* instead: the only value */
-	const char *pool_prop; /* which decides this here */
+	const char *member;    /* the member of server-version's answer that holds its value */
+	const char *fixed;     /* or else its only possible value */
+	const char *pool_prop; /* the pool property that takes its place in this implementation */
 } props[] = {
     {"daos_system", "DAOS system name", .member = "system"},
     {"daos_version", "DAOS version", .member = "version"},
@@ -116,7 +116,7 @@ static const struct system_prop {
 };
 enum { PROP_NR = countof(props) };
 
-/* value: NULL for reading. */
+/* Check that a system property can be set to `value`, or be read if value is NULL. */
 static int
 prop_check(struct cli *cli, const char *key, const char *value)
 {

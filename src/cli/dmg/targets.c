@@ -30,7 +30,7 @@ indexes_opt(struct cli *cli, json_t *req)
 	return 0;
 }
 
-/* 1: the rebuild goes on. */
+/* Query the pool's rebuild once. Returns 1 while it goes on, 0 when it is done, or an error. */
 static int
 rebuild_poll(struct cli *cli, const char *pool, bool print)
 {
@@ -124,7 +124,8 @@ request_send(struct cli *cli, json_t *req)
 	return request_call(cli, req, &second);
 }
 
-/* req: taken. Adds a result for each of its ranks. */
+/* Send a request that changes ranks of a pool, and add a result for each rank. It takes over the
+ * reference to `req`. */
 static int
 change(struct cli *cli, json_t *req, json_t *results)
 {
@@ -139,7 +140,7 @@ change(struct cli *cli, json_t *req, json_t *results)
 	return rc;
 }
 
-/* A row for each pool. */
+/* Print the results, with one row for each pool. */
 static void
 results_print(struct cli *cli, const json_t *results)
 {

@@ -30,7 +30,8 @@ port_opt(struct cli *cli, uint16_t *ret_port)
 
 /* --- metrics --- */
 
-/* A port after the host is that of the management API, and is ignored. */
+/* Fetch the metrics of one host. A port after the host's name is that of the management API, and is
+ * ignored. */
 static int
 fetch(struct cli *cli, const char *verb, json_t **ret_sets)
 {
@@ -174,7 +175,7 @@ run_query(struct cli *cli)
 
 #define CONFIG_MARK "# Written by 'dmg telemetry config'. Remove this line to keep your changes.\n"
 
-/* Strings are written as JSON, which is also YAML. */
+/* Write a configuration for Prometheus. Strings are written as JSON, which is also YAML. */
 static void
 config_write(FILE *out, const json_t *hosts, uint16_t port)
 {

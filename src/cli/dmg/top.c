@@ -1,4 +1,4 @@
-/* dmg system top. */
+/* dmg system top: a table of the clients that load the system most. */
 #include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,7 +16,7 @@ const struct cli_opt dmg_top_opts[] = {
     {0},
 };
 
-/* A table has those that its rows have. */
+/* All possible columns. A table shows those whose member its first row has. */
 static const struct column {
 	const char *title, *member;
 	enum { AS_NAME, AS_NUMBER, AS_BYTES, AS_TIME, AS_FLAG } as;

@@ -51,7 +51,7 @@ gained(const json_t *rep, const char *key)
 	return json_array_size(json_object_get(rep, key)) > 0;
 }
 
-/* Return 0 for a release that is named by its commit. */
+/* Return the major version of a release, or 0 for a release that is named by its commit. */
 static unsigned long
 major_of(const char *release)
 {
@@ -72,7 +72,8 @@ has_finding(const json_t *system, const char *kind)
 	return false;
 }
 
-/* The list of pools comes first, because that request waits for the election of a leader. */
+/* Fetch the list of pools, and the system's state with its findings. The list comes first, because
+ * that request waits for the election of a leader. */
 static int
 system_get(struct cli *cli, const char *what, json_t **ret_system, json_t **ret_pools)
 {
@@ -84,7 +85,9 @@ system_get(struct cli *cli, const char *what, json_t **ret_system, json_t **ret_
 				  DMG_QUERY_MS, what, ret_system);
 }
 
-/* The finding compares the system with the release of the leader. */
+/* Does the system lack the features of release 10? It does if a server runs an older release. The
+ * finding system_not_upgraded compares the system with the release of the leader, so it counts only
+ * if the newest release is 10. */
 static bool
 is_below_level_10(struct cli *cli, json_t *system)
 {
@@ -144,7 +147,8 @@ dmg_levels_check(struct cli *cli)
 		       : cli_fail(cli, -DER_DF_INCOMPT, ROLLING_REFUSAL_FORMAT, names, commands);
 }
 
-/* The leader cannot hear a server whose engines are stopped. */
+/* Refuse the upgrade if a server runs an older release. dmg checks that itself, because the leader
+ * learns nothing about a server whose engines are stopped. */
 static int
 older_servers_refuse(struct cli *cli, json_t *system)
 {
@@ -164,7 +168,9 @@ older_servers_refuse(struct cli *cli, json_t *system)
 	return 0;
 }
 
-/* A server and a leader of an earlier release find nothing to enable, whatever the others run. */
+/* Send the request to upgrade. A server and a leader of an earlier release find nothing to enable,
+ * whatever the others run. So if nothing was enabled, it fails if a server is newer than the
+ * leader. */
 static int
 upgrade_call(struct cli *cli, json_t *req, json_t **ret_rep)
 {
@@ -199,7 +205,8 @@ print_system_upgraded(struct cli *cli, const json_t *rep)
 		json_str(rep, "release"));
 }
 
-/* An upgrade changes no ACL, because some groups may rely on theirs. */
+/* Name the pool and the containers that still have the former default ACL. An upgrade changes no
+ * ACL, because some groups may rely on theirs. */
 static void
 print_old_acls(struct cli *cli, const char *pool, const json_t *rep)
 {

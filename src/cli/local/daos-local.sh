@@ -97,10 +97,11 @@ if [ -e "$dir/etc/daos_server.yml" ] && [ "$EUID" != 0 ] && [ ! -O "$dir/etc/dao
 	die "the system in $dir belongs to user $(stat -c %U "$dir/etc/daos_server.yml"); use --dir for one of your own"
 fi
 cd / || exit 1 # the daemons must not keep the caller's directory in use
-# run/mountpoint is there since it was mounted until it is unmounted here; etc/mountpoint remembers where it was
+# run/mountpoint names the mount point until this script unmounts it. After that, etc/mountpoint remembers it.
 last_mnt=$(cat "$dir/run/mountpoint" 2>/dev/null || cat "$dir/etc/mountpoint" 2>/dev/null)
 mounts=/tmp/daos
-[ "$EUID" = 0 ] || mounts+=-$(id -un 2>/dev/null) # the users of a login node do not meet
+# Each user gets a directory of their own, because a login node may have many.
+[ "$EUID" = 0 ] || mounts+=-$(id -un 2>/dev/null)
 last_mnt=$(realpath -m -- "${last_mnt:-$mounts/$pool/$cont}")
 [ -n "$mnt" ] || mnt=$last_mnt
 where="" # the option that finds this system again
@@ -113,22 +114,27 @@ server_pid_file=$dir/run/daos_server.pid server_lock=$dir/run/daos_server.lock
 agent_pid_file=$dir/run/daos_agent.pid
 s3_pid_file=$dir/run/daos_s3.pid s3_settings=$dir/etc/s3.env
 
-dir_of() { # dir_of PID: prints the directory of its system. A daemon with keys hides its environment
+# dir_of PID: print the directory of the local system that this process belongs to.
+# It reads the arguments too, because a daemon with keys hides its environment.
+dir_of() {
 	{
 		sed -zn 's|^DAOS_AGENT_DRPC_DIR=\(.*\)/run/agent$|\1|p' "/proc/$1/environ"
 		sed -zn 's,/etc/daos_\(server\|agent\)\.yml$,,p' "/proc/$1/cmdline"
 	} 2>/dev/null | sed -zn 1p | tr -d '\0'
 }
-is_foreign() { [[ -d $1 && ! $1 -ef $dir ]]; } # is_foreign DIR: one that is gone may have been moved here
+# is_foreign DIR: is DIR the directory of another system? If it is gone, it may have been moved here, and does not count.
+is_foreign() { [[ -d $1 && ! $1 -ef $dir ]]; }
 running() { # running PIDFILE PROGRAM: is the process of the pid file that program, and not another system's?
 	local pid
-	# one that has ended, but that nobody has asked for its status, still has a comm
+	# A zombie still has a comm, so the state is checked too.
 	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
 		grep -qs '^State:[[:space:]]*[^ZX[:space:]]' "/proc/$pid/status" || return 1
 	! is_foreign "$(dir_of "$pid")" # the pid file may be a copy
 }
-launched=() # the latest first
-launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
+# The programs that this command has started, the latest first.
+launched=()
+# launch PIDFILE LOG PROGRAM ARGS...: start a daemon, and wait until the new process runs that program.
+launch() {
 	launched=("$3" "${launched[@]}")
 	setsid "${@:3}" >"$2" 2>&1 </dev/null 9<&- &
 	echo $! >"$1"
@@ -138,7 +144,8 @@ mounted() {
 	local listed=${1//\\/\\134}
 	grep -qsF " ${listed// /\\040} fuse" /proc/mounts
 }
-ours() { # is the dfuse there this system's? One that has ended is nobody's
+# ours DIR: does the mount at DIR count as this system's? It does unless the dfuse of another system serves it.
+ours() {
 	local p its rc=0
 	while read -r p; do
 		grep -qszxF -- "$1" "${p%comm}cmdline" || continue
@@ -148,7 +155,8 @@ ours() { # is the dfuse there this system's? One that has ended is nobody's
 	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
 	return $rc
 }
-mount_paths() { # mount_paths /proc/PID: prints strings of that dfuse, among which is its mount point. Each ends in a NUL
+# mount_paths /proc/PID: print strings of that dfuse, among which is its mount point. Each ends in a NUL.
+mount_paths() {
 	# The state that dfuse keeps for its successor has the resolved path. Under a low "ulimit -f" there is no such file.
 	find "$1/fd" -lname '/memfd:dfuse-state*' -exec head -c 64K {} \; -quit
 	sed -zE 's/^(--mountpoint=|-m)//; s,/+$,,' "$1/cmdline"
@@ -165,13 +173,15 @@ other_mounts() { # prints where users have mounted containers of this system
 	done <<<"$(</proc/mounts)"
 } 2>/dev/null
 this_place() { cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/pid; } 2>/dev/null
-check_not_elsewhere() { # the server holds a lock, which is visible where its process is not
+# Fail if the system runs on another machine or in another container. Its server holds a lock, which is visible from here.
+check_not_elsewhere() {
 	[[ -s $server_lock && $(<"$server_lock") != "$(this_place)" ]] || return 0
 	flock -sn -E 75 "$server_lock" true 2>/dev/null
 	[ $? != 75 ] || running "$server_pid_file" daos_server ||
 		die "the system in $dir runs on another machine or in another container; use it there, or give this one its own --dir"
 }
-unmount() { # where this system is mounted, if it is; another one may be there when it is not
+# unmount OPTION: unmount this system, if it is mounted. Another system's mount at the same place stays.
+unmount() {
 	local device said shared=$prefix/share/daos/mount-points.sh
 	[ -e "$dir/run/mountpoint" ] || return 0
 	if mounted "$last_mnt" && ours "$last_mnt"; then
@@ -188,7 +198,8 @@ unmount() { # where this system is mounted, if it is; another one may be there w
 	fi
 	mv "$dir/run/mountpoint" "$dir/etc/mountpoint"
 }
-stop_pid() { # stop_pid PIDFILE PROGRAM SECONDS: ask, wait, insist
+# stop_pid PIDFILE PROGRAM SECONDS: send SIGTERM, and SIGKILL if the program has not ended after that time.
+stop_pid() {
 	local pid
 	running "$1" "$2" || { rm -f "$1"; return 0; }
 	pid=$(cat "$1")
@@ -201,7 +212,8 @@ stop_pid() { # stop_pid PIDFILE PROGRAM SECONDS: ask, wait, insist
 	kill -KILL "$pid" 2>/dev/null
 	rm -f "$1"
 }
-unmount_trial() { ! mounted "$dir/run/stream.mount" || fusermount3 -uz "$dir/run/stream.mount"; } # a killed trial has left it
+# Remove the second mount of --copy, which a killed trial may have left.
+unmount_trial() { ! mounted "$dir/run/stream.mount" || fusermount3 -uz "$dir/run/stream.mount"; }
 stop_all() {
 	local other
 	check_not_elsewhere
@@ -239,7 +251,8 @@ nearest() { # nearest DIR: prints it, or the nearest path above it that exists
 creatable() { [[ -d $(nearest "$1") && -w $(nearest "$1") ]]; }
 mib_free() { echo $(($(df -B1 --output=avail "$(nearest "$dir")" | tail -n 1) / 1048576)); }
 need_room() { [ $(($(mib_free) / 2 / $1)) -ge 192 ] || die "$dir has only $(mib_free) MiB free; $1 ranks need $(($1 * 400))"; }
-default_sizes() { # default_sizes RANKS: sets scm and nvme, in MiB for each rank, so that redundancy costs no usable space
+# default_sizes RANKS: set scm and nvme, in MiB for each rank. They are enlarged so that redundancy costs no usable space.
+default_sizes() {
 	local rd_fac data most=$(($(mib_free) / 2 / $1 - 40)) plain
 	read -r rd_fac data < <("$prefix/@libdir@/daos/daos-local-redundancy" "$1" ${DAOS_DEFAULT_RD_FAC:+"$DAOS_DEFAULT_RD_FAC"}) ||
 		die "the installation in $prefix is incomplete"
@@ -252,13 +265,15 @@ default_sizes() { # default_sizes RANKS: sets scm and nvme, in MiB for each rank
 		nvme=$((most - scm))
 	fi
 }
-check_place() { # the configuration has absolute paths, so a copy would run on the files of the original
+# Fail if the system was copied or moved. Its configuration has absolute paths, so a copy would run on the original's files.
+check_place() {
 	local was
 	was=$(sed -nE "s/^runtime_dir: *'?(\/.*)\/run\/agent'?\$/\1/p" "$dir/etc/daos_agent.yml" 2>/dev/null | sed "s/''/'/g")
 	[[ -z $was || $was -ef $dir ]] ||
 		die "the system in $dir was created in $was: move it back, or replace that path in $dir/etc/*.yml"
 }
-check_size() { # check_size NUMBER UNIT, for a new system. An eighth is for metadata, of which a target needs 4 MiB
+# check_size NUMBER UNIT: check --size for a new system. An eighth of it is for metadata, of which a target needs 4 MiB.
+check_size() {
 	local mib least=$((32 * ${ranks:-4})) letters=kmgtpe
 	if [ "$2" = % ]; then
 		awk -v n="$1" 'BEGIN { exit !(n > 0 && n <= 100) }' || die "--size takes 1% to 100%, not '$size'"
@@ -269,7 +284,8 @@ check_size() { # check_size NUMBER UNIT, for a new system. An eighth is for meta
 	[[ ${#mib} -le 15 && $mib -le $(mib_free) ]] || die "$dir has only $(mib_free) MiB free; lower --size, or choose another --dir"
 	[ "$mib" -ge $least ] || die "--size must be at least ${least}MiB for ${ranks:-4} ranks, not '$size'"
 }
-check_start() { # what can be known before anything is started
+# Check all that can be known before anything is started.
+check_start() {
 	local path
 	for path in "$dir" "$mnt"; do # YAML holds only UTF-8, and the records of this script are lines
 		if [[ $path = *[[:cntrl:]]* ]] || ! iconv -f UTF-8 -t UTF-16 <<<"$path" >/dev/null 2>&1; then
@@ -298,7 +314,7 @@ check_start() { # what can be known before anything is started
 		[[ $(ulimit -f) = unlimited || $(ulimit -f) -ge $(((scm + nvme + 40) * 1024)) ]] ||
 			die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a --size that stays below it on each rank"
 	fi
-	# "remove" deletes what is there
+	# A directory with other files is refused, because "remove" would delete them.
 	[ -e "$dir/etc/daos_server.yml" ] || [ ! -e "$dir" ] || [ -z "$(find "$dir" ! -type d -print -quit)" ] ||
 		die "$dir has files, but no system: choose a directory that is empty or does not exist"
 	# start-dfuse.sh write-protects the mount point, and its owner can still mount there
@@ -340,7 +356,8 @@ stop)
 remove)
 	stop_all
 	if [ -e "$dir/etc/daos_server.yml" ] && [ -d "$dir/storage" ]; then
-		rm -rf -- "${dir:?}"/{storage/*,log,run,etc,storage} # so that it can be finished later
+		# The directory storage goes last, so that a later "remove" can finish an interrupted one.
+		rm -rf -- "${dir:?}"/{storage/*,log,run,etc,storage}
 		rmdir -- "$dir" 2>/dev/null
 		say "stopped, and everything in $dir deleted"
 	else
@@ -382,7 +399,8 @@ done
 	die "there is no /etc/mtab, so you could not unmount: as root run 'ln -s ../proc/self/mounts /etc/mtab'"
 
 # --- configuration: written once, then the user's to edit --------------------------------------------------------------
-yaml() { # yaml PATH: as a value, in quotes if it needs them
+# yaml PATH: print the path as a YAML value, in quotes if it needs them.
+yaml() {
 	local LC_ALL=C quote="'"
 	if [[ $1 = *[^[:alnum:]_./+-]* ]]; then echo "'${1//$quote/$quote$quote}'"; else echo "$1"; fi
 }
@@ -393,7 +411,8 @@ transport_config() { # transport_config ROLE
 }
 write_config() {
 	local n=${ranks:-4} control_port=${port:-10001} i
-	# One of 127 blocks below 32768, from where on the kernel gives ports to anybody's connections; 31416 by default.
+	# The engines get one of 127 blocks of 100 ports, by default that from 31416 on.
+	# All lie below 32768, where the ports begin that the kernel gives to outgoing connections.
 	local base_port=$((20016 + (control_port + 19) % 127 * 100))
 	local telemetry_port=$((control_port == 10001 ? 9191 : base_port + 99)) # no engine takes that one
 	{
@@ -487,7 +506,8 @@ undo_start() { # ends what this command has started, and leaves what was running
 	for program in "${launched[@]}"; do stop_pid "$dir/run/$program.pid" "$program" 60; done
 }
 trap undo_start EXIT
-ranks_fail() { # ranks_fail WHAT: nobody can ask the servers afterwards
+# ranks_fail WHAT: print the state of the ranks, and fail. The exit stops the servers, so nobody could ask them afterwards.
+ranks_fail() {
 	{
 		dmg system query -v
 		echo "To mend the ranks with dmg, run: daos_server start -o $(printf %q "$dir")/etc/daos_server.yml"
@@ -527,7 +547,8 @@ if ! running "$agent_pid_file" daos_agent; then
 	rm -f "$DAOS_AGENT_DRPC_DIR/daos_agent.sock" # of one that was killed
 	launch "$agent_pid_file" "$log/daos_agent.out" daos_agent -o "$dir/etc/daos_agent.yml"
 fi
-engine_gave_up() { # the service may need that engine to tell of it
+# Does the server's log say that an engine has stopped? dmg may not show that, because the service may need that engine.
+engine_gave_up() {
 	grep -s "daos_server\[$(head -n 1 "$server_pid_file")/.* engine [0-9]*: st" "$log/daos_server.log" | tail -n 1 | grep -q ': stopped: '
 }
 began_at=$SECONDS sound_at=$SECONDS
@@ -555,8 +576,10 @@ done
 say "$n ranks have joined"
 
 step_log=$log/daos-local.log
-is_missing() { grep -q '^ERROR.*DER_NONEXIST' "$step_log"; } # a line of the log may say that of an interface
-has_pool() { # the service finishes a creation that an earlier start has begun
+# Has the last step failed with DER_NONEXIST? Only the line with ERROR counts, because a log line may say that of an interface.
+is_missing() { grep -q '^ERROR.*DER_NONEXIST' "$step_log"; }
+# Does the pool exist? It waits while the service finishes a creation that an earlier start has begun.
+has_pool() {
 	local give_up_at=$((SECONDS + 60))
 	until daos pool query "$pool" >"$step_log" 2>&1; do
 		[ $SECONDS -lt $give_up_at ] && grep -q '^ERROR.*DER_BUSY' "$step_log" || return 1
@@ -597,7 +620,8 @@ if ! daos container query "$pool" "$cont" >"$step_log" 2>&1; then
 		die "cannot create container $cont" "$step_log"
 	say "created container $cont"
 fi
-mount_home() { # sets no_mount if the machine turns out to forbid it, as AppArmor and seccomp can
+# Mount the container. It sets no_mount if the machine turns out to forbid that, as AppArmor and seccomp can.
+mount_home() {
 	if mounted "$mnt" && ! stat "$mnt" >/dev/null 2>&1; then
 		unmount -uz # its dfuse was killed
 	fi
@@ -620,7 +644,8 @@ else
 	mnt=""
 fi
 
-start_s3() { # the key is made once; no engine takes the port
+# Start the S3 gateway, on a port that no engine takes. Its key is made only once.
+start_s3() {
 	local s3_port=$((has_port == 10001 ? 9000 : 20016 + (has_port + 19) % 127 * 100 + 98)) key
 	key=$(sed -n 's/^export AWS_ACCESS_KEY_ID=//p' "$s3_settings" 2>/dev/null)
 	daos s3 key list "$pool" >"$step_log" 2>&1 || die "cannot list the S3 keys" "$step_log"
@@ -646,7 +671,8 @@ has_only_home() { # is the container the only one of the only pool, and without 
 	[ "$(dmg -j pool list --no-query | grep -c '"uuid":')" = 1 ] && [ "$(daos -j container list "$pool" | grep -ci '"uuid":')" = 1 ] &&
 		[[ $(daos -j container query "$pool" "$cont") = *'"num_snapshots": 0'* ]]
 } 2>/dev/null
-trial() { # trial SCRIPT WHAT ARGUMENT...
+# trial SCRIPT WHAT ARGUMENT...: run a script of --copy, and print its output as steps.
+trial() {
 	"$prefix/share/daos/$1" "$pool" "$cont" "$mnt" "$dir/run/stream" "${@:3}" 2>"$step_log" 9<&- |
 		while read -r line; do say "$line"; done || die "$2 failed" "$step_log"
 }

@@ -6,8 +6,10 @@ set -euo pipefail
 pool=$1 cont=$2 mnt=$3 stream=$4 server_pid=$5
 fetched=$stream.fetched to=$mnt/killed-engine writer="" under=()
 prefix=$(realpath "$(dirname "$0")/../..")
-file_mib=2 before_nr=2 after_nr=12 # so many files that some are on the victim
-limit_ms=8000                      # after that, the rank returns in the background
+# There are so many files that some of them are stored on the engine that is killed.
+file_mib=2 before_nr=2 after_nr=12
+# After this time the script ends, and the rank returns in the background.
+limit_ms=8000
 
 now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 seconds() { printf '%d.%02d s' $(($1 / 1000)) $(($1 % 1000 / 10)); }

@@ -93,7 +93,8 @@ engine_read(struct cli *cli, const struct request *req, json_t **ret_sets)
 
 /* --- choosing --- */
 
-/* "target/request" and "daos_target_request" both mean the names that begin so. */
+/* Does a metric's name begin with the prefix of --path? "target/request" and "daos_target_request"
+ * mean the same prefix. */
 static bool
 is_below(const char *name, const char *path)
 {
@@ -134,11 +135,12 @@ is_wanted(struct cli *cli, const json_t *set)
 enum { COLUMN_MAX = 6 };
 struct printer {
 	struct cli *cli;
-	struct cli_table *table; /* NULL: CSV */
+	struct cli_table *table; /* NULL if the output is CSV */
 	char read_at[32];
 };
 
-/* all: name, labels, value, type, description, time. Returns how many the options ask for. */
+/* Copy the cells that the options ask for from `all` to `chosen`, and return their number. `all`
+ * holds the name, labels, value, type, description and time. */
 static uint32_t
 columns_choose(struct cli *cli, const char *const all[COLUMN_MAX], const char *chosen[COLUMN_MAX])
 {

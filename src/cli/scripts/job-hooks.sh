@@ -47,7 +47,8 @@ hook_begin() {
 	flock -w 120 9 || die "another prologue or epilogue has held $state/lock for two minutes"
 }
 
-# The user controls the paths of the mounts, so root does not act on them with its own rights.
+# as_user COMMAND...: run a command with the user's rights.
+# The user controls the paths of the mounts, so root does not act on them with its own.
 as_user() {
 	local -a prefix
 	mapfile -t prefix < <(user_prefix)

@@ -53,7 +53,8 @@ is_served_by_others() {
 	return 1
 }
 
-# connection_abort CONNECTION [PREFIX-OF-COMMAND...]: root can do that even where the control file system of FUSE is not mounted.
+# connection_abort CONNECTION [PREFIX-OF-COMMAND...]: abort a FUSE connection.
+# Root can do that even where the control file system of FUSE is not mounted.
 connection_abort() {
 	local control=/sys/fs/fuse/connections
 	# shellcheck disable=SC2016
@@ -89,14 +90,14 @@ abort_dead_mounts() {
 
 # --- mounts that several jobs of a user share. Each job has a dfuse or a standby, whose environment names the job. ---
 
-# Print what tells this job from the user's others on the node; nothing outside a job.
+# Print a text that distinguishes this job from the user's other jobs on the node. Outside a job it is empty.
 job_task() {
 	local name id=""
 	for name in SLURM_JOB_ID SLURM_ARRAY_TASK_ID PBS_JOBID LSB_JOBID LSB_JOBINDEX JOB_ID SGE_TASK_ID FLUX_JOB_ID; do id+=${!name:+${!name}.}; done
 	echo "${DAOS_JOB_TASK:-$id${SLURM_RESTART_COUNT:+restart$SLURM_RESTART_COUNT}}" # a requeued job keeps its id
 }
 variable_of() { sed -zn "s/^$2=//p" "$1/environ" 2>/dev/null | tr -d '\0'; } # variable_of /proc/PID NAME
-# started /proc/PID: set `mark` to /proc/PID:START, which no later process has; to nothing if it has ended.
+# started /proc/PID: set `mark` to /proc/PID:START, which no later process has, or to nothing if the process has ended.
 started() {
 	local fields=()
 	{ read -r mark <"$1/stat"; } 2>/dev/null && read -ra fields <<<"${mark##*) }"
@@ -121,7 +122,7 @@ runs() {
 	[ -z "$script" ]
 }
 
-# own_dfuse_processes DIR: those of the caller, in this mount namespace.
+# own_dfuse_processes DIR: print the caller's own dfuse processes of DIR in this mount namespace.
 own_dfuse_processes() {
 	local proc
 	for proc in $(dfuse_processes "$1"); do
@@ -129,7 +130,8 @@ own_dfuse_processes() {
 	done
 }
 
-# mount_users DIR: sort them into the arrays `ours`, of this job and of jobs that have ended, and `theirs`.
+# mount_users DIR: sort the caller's dfuse processes of DIR into two arrays.
+# `ours` gets those of this job and of jobs that have ended, and `theirs` the others.
 mount_users() {
 	local proc procs line task
 	local -A values=() ended=()

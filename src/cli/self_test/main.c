@@ -32,7 +32,7 @@ struct test {
 	uint32_t size_nr;
 	struct measurement m;
 	uint32_t endpoint_cap;
-	struct endpoint failed; /* the first that did; rc 0: none */
+	struct endpoint failed; /* the first endpoint that has failed; its rc is 0 if none has */
 };
 
 /* --- options --- */

@@ -60,7 +60,8 @@ transfer_send(struct op *op, struct rpc_peer *peer, const struct run *r,
 			 (struct iovec){body, transfer__request__pack(&req, body)});
 }
 
-/* An echo carries no credential, and so shows the cost of the network alone. */
+/* Send one request and wait for its reply. If no bulk is needed and both have the same size, it
+ * sends an echo. That carries no credential, and so shows the cost of the network alone. */
 static int co_fn
 round_trip(struct op *op, const struct run *r, const struct endpoint *e)
 {

@@ -8,13 +8,13 @@
 
 struct payload {
 	uint32_t bytes;
-	bool bulk; /* the engine moves it; otherwise it is part of the message */
+	bool bulk; /* the engine moves it by a bulk transfer, and not in the message */
 };
 
 struct endpoint {
 	const struct daos_rank_uri *rank;
 	uint32_t tag; /* as DAOS counts: 0 and 1 are the rank's own, and 2 is target 0 */
-	/* of the last measurement */
+	/* The results of the last measurement: */
 	int rc;
 	uint64_t done_nr, sum_ns, min_ns, max_ns;
 };
@@ -29,7 +29,8 @@ struct measurement {
 	uint64_t took_ns; /* the result */
 };
 
-/* Sends the requests to the endpoints in turn. One that fails gets no more, and keeps its error. */
+/* Sends the requests to the endpoints in turn. An endpoint that fails gets no more requests, and
+ * keeps its error in rc. */
 int measure(struct measurement *m);
 
 #endif

@@ -1,8 +1,8 @@
 /*
  * Finishing the writes of a process that has died. server/object/wide/README.md has the protocol.
  *
- * Each write has left a beginning of its data. But together they count as one, so those behind an
- * unfinished one are taken back.
+ * Each write has stored some first part of its data. Together they count as one write, so those
+ * that follow an unfinished one are undone.
  */
 #define LOG_FACILITY "array"
 
@@ -21,8 +21,13 @@ struct abandon {
 	struct dc_cut *cut;
 };
 
-/* A leader that has restarted knows nothing of its chunk. In the last write, that counts as stored
- * if a later one is. The others need not have kept their order, because they lie below its data. */
+/*
+ * Find the first cell that the writes have not stored.
+ *
+ * A leader that has restarted knows nothing of its chunk. In the last write, such a chunk counts as
+ * stored if a later one is. The other writes need not have kept their order, because they lie below
+ * the last one's data.
+ */
 static void
 gap_find(struct array_io *io, struct dc_cut *cut)
 {
@@ -41,7 +46,8 @@ gap_find(struct array_io *io, struct dc_cut *cut)
 	}
 }
 
-/* It only ever removes the end of the array, so it makes no gap wherever it has to stop. */
+/* Take back the chunks that were stored behind the first gap. It only ever removes the end of the
+ * array, so it makes no new gap wherever it has to stop. */
 static int co_fn
 surplus_remove(struct array_io *io, struct dc_cut *cut)
 {

@@ -34,10 +34,13 @@
 enum {
 	CHUNKS_AT_ONCE = 32,
 	UPDATE_BYTES_MAX = 16 << 20,
-	LOCK_BYTES_PER_MS = 16 << 10, /* the lock lasts longer for more data */
-	HOLD_MS = 5000,               /* and for a caller that keeps it */
+	/* The lock lasts a millisecond longer for so many bytes of data. */
+	LOCK_BYTES_PER_MS = 16 << 10,
+	HOLD_MS = 5000, /* how long the lock lasts for a caller that keeps it */
 	PAUSE_MAX_MS = 64,
-	FEW_GROUPS = 2, /* asking them all costs no more than a limit would */
+	/* Asking so few groups for the end costs no more than lowering the limit of the array's
+	 * chunks would. */
+	FEW_GROUPS = 2,
 	NEEDS_TX = 1,
 };
 
@@ -46,13 +49,17 @@ struct append {
 	uint64_t chunk_cells;
 	struct sgl_vec data;
 	uint64_t bytes, done;
-	daos_off_t *first_off; /* the caller's; set before each attempt, for a dfuse that may die */
+	/* Where the append begins. It points into the caller's memory, and is set before each
+	 * attempt, so that the successor of a dfuse that dies can find the write. */
+	daos_off_t *first_off;
 	int (*check)(daos_handle_t th, void *arg);
 	void *check_arg;
 	uint64_t owner;              /* of the append lock, or 0 */
 	struct dc_append_hold *hold; /* may be NULL */
 	uint32_t conflict_nr;
-	bool is_named; /* dc_array_abandon() can stop it only if it is a transaction */
+	/* The write has a name, by which dc_array_abandon() may have to stop it. That is possible
+	 * only if it is a transaction. */
+	bool is_named;
 	/* The next part: all that is left, unless no transaction can hold that. */
 	uint64_t off, len;
 	struct op *op; /* of the transaction */
@@ -84,7 +91,7 @@ chunk_write(struct op *op, struct array *array, uint64_t flags, uint64_t cell,
 			    .iov_nr = iov_nr,
 			    .ret_stored = ret_stored};
 
-	/* Only a condition or a transaction keeps it off the cells of another writer. */
+	/* Only a condition or a transaction keeps the write off the cells of another writer. */
 	INVARIANT(flags != 0 || op->tx != NULL);
 	INVARIANT(recx.rx_nr <= chunk_cells_of(array) - recx.rx_idx);
 	d_iov_set(&dkey, &number, sizeof(number));
@@ -125,7 +132,8 @@ in_tx(struct array *array, int (*fn)(daos_handle_t th, void *arg), void *arg)
 	return rc;
 }
 
-/* Check the array of a handle, which is NULL if that is not open. */
+/* Check that an array has cells of one byte and, with `write`, may be written. `array` is NULL if
+ * the handle is not open. */
 static int
 bytes_check(const struct array *array, bool write)
 {
@@ -148,7 +156,8 @@ data_write(struct op *op, struct append *a, uint64_t flags, uint64_t cell, uint6
 	return nr < 0 ? nr : chunk_write(op, a->array, flags, cell, iov, (uint32_t)nr, NULL);
 }
 
-/* As many bytes as one transaction can take. Its list also has keys and checksums. */
+/* How many bytes one transaction can take as the next part. Its list also needs space for keys and
+ * checksums. */
 static uint64_t
 part_len(const struct append *a)
 {
@@ -185,7 +194,8 @@ end_find(struct op *op, struct append *a, struct obj_found *ret_found)
 	return rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT ? 0 : rc;
 }
 
-/* Take the lock, and find the end. A hold may have lapsed or been lost, so only the end counts. */
+/* Take the lock, and find the end. A hold on the lock may have lapsed or been lost, so only the end
+ * shows whether another writer has come in between. */
 static int co_fn
 end_lock(struct op *op, struct append *a, struct obj_found *ret_found)
 {
@@ -202,7 +212,8 @@ end_lock(struct op *op, struct append *a, struct obj_found *ret_found)
 	return hold->is_overtaken ? -DER_IO : 0;
 }
 
-/* Append the next part if one update can. -DER_TX_RESTART: the end has moved. */
+/* Append the next part if one update can do that, and otherwise return NEEDS_TX. Returns
+ * -DER_TX_RESTART if the end has moved. */
 static int co_fn
 part_op(struct op *op, void *arg)
 {
@@ -229,8 +240,9 @@ part_op(struct op *op, void *arg)
 	if (rc != 0)
 		return rc;
 	dc_receipt_track(true);
-	/* An empty chunk does not show that the array was punched, which takes the lock only if
-	 * there is a summary. */
+	/* An empty chunk does not show that the array was punched, and a punch takes the lock only
+	 * if the array has a summary. Without one, an append at the start of a chunk needs a
+	 * transaction. */
 	if (!obj_has_append(obj) || a->check != NULL || a->is_named || first != last ||
 	    a->len > UPDATE_BYTES_MAX ||
 	    (a->off > 0 && a->off % a->chunk_cells == 0 && !found.summarized))
@@ -404,7 +416,8 @@ known_end_op(struct op *op, void *arg)
 	return rc == -DER_NONEXIST ? -DER_TX_RESTART : rc;
 }
 
-/* An empty chunk would not show that the array has been shortened. */
+/* An append at the start of a chunk is refused, because an empty chunk would not show that the
+ * array has been shortened. */
 int
 dc_array_append_at(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size, daos_epoch_t *ret_epoch)
 {
@@ -498,7 +511,8 @@ dc_array_grow(daos_handle_t oh, daos_size_t size)
 
 /* --- keeping appends out of a transaction --- */
 
-/* The next append changes the last chunk, or the one after it. */
+/* Make the transaction read the last chunk and the one after it, because the next append changes
+ * one of them. */
 static int co_fn
 guard_op(struct op *op, void *arg)
 {

@@ -1,7 +1,7 @@
 /*
  * The holes that a read has found: which of them are zeros, and where the array ends.
  *
- * A hole reads as zeros only if the array had data behind it at the same moment. Otherwise it may
+ * A hole reads as zeros only if the array had data beyond it at the same moment. Otherwise it may
  * be the end of an array that was truncated and has grown again. Any of these proves such a moment:
  *
  *	1. One reply, or one epoch of the caller, shows the hole and data behind it.
@@ -11,8 +11,8 @@
  *	   but needs all members of the groups, so it comes last.
  *
  * A write or truncation of several chunks leaves holes while it is in progress. The size query
- *names its span, and the read fetches the holes there again until they are gone or the span has
- *ended.
+ * names its span, and the read fetches the holes there again until they are gone or the span has
+ * ended.
  */
 #define LOG_FACILITY "array"
 
@@ -40,8 +40,8 @@ struct reading {
 	struct array_io *next; /* the fetch that is under way */
 	uint64_t end;          /* the read returns no cell from here on */
 	uint64_t size;         /* by the latest query */
-	uint64_t end_before;   /* a digest of the query before `last`; 0: there was none */
-	uint64_t punch_stamp;  /* the same */
+	uint64_t end_before;   /* a digest of the query before `last`, or 0 if there was none */
+	uint64_t punch_stamp;  /* the punch stamp of that query */
 	bool waits;            /* a hole lies in the span of that query */
 	bool proven;           /* the array had that size at the epoch of `last` */
 	uint32_t restart_nr;
@@ -65,8 +65,9 @@ has_fixed_epoch(const struct array_io *io)
 	return io->op->tx != NULL || tx_read_epoch(io->op, io->array->obj->cont) != DAOS_EPOCH_MAX;
 }
 
-/* The members of an erasure code answer separately, and one write may send a large chunk several
- * requests. */
+/* Has the fetch seen data behind this hole at the same moment? Without a fixed epoch that needs a
+ * single reply. The members of an erasure code answer separately, and one write may send a large
+ * chunk several requests. */
 static bool
 has_data_behind(const struct array_io *io, const struct hole *hole)
 {
@@ -160,7 +161,8 @@ epoch_part(void *arg, uint32_t i)
 		      : array_io_send(r->next, i - 1);
 }
 
-/* The client's clock has passed the epochs of all writes that the earlier requests have seen. */
+/* Fetch the holes and the last cell at one epoch. The client's clock has passed the epochs of all
+ * writes that the earlier requests have seen. */
 static int co_fn
 epoch_fetch(struct reading *r)
 {
@@ -213,7 +215,8 @@ holes_fetch(struct reading *r, bool at_epoch)
 	return rc == -DER_TX_RESTART ? 0 : rc;
 }
 
-/* After a restart the array may have come to rest, so every other attempt needs no epoch. */
+/* One round of asking for the size and fetching the holes again. After a restart the array may have
+ * come to rest, so every other attempt is made without an epoch. */
 static int co_fn
 round_run(struct reading *r, uint32_t round)
 {

@@ -5,8 +5,8 @@
 #include "client/array/array.h"
 
 enum {
-	CHUNK_PAR_MAX = 32,    /* requests of one call at a time */
-	CHUNK_RECX_MAX = 1024, /* extents of one request */
+	CHUNK_PAR_MAX = 32,    /* the most requests of one call that are in flight */
+	CHUNK_RECX_MAX = 1024, /* the most extents of one request */
 	CHUNK_BYTES_MAX = 16 * 1024 * 1024,
 	RECX_FIXED = 4,
 };
@@ -17,11 +17,11 @@ struct array_io_args {
 	daos_array_iod_t *iod;
 	d_sg_list_t *sgl; /* NULL: punch */
 	enum { IO_READ, IO_WRITE, IO_PUNCH, IO_ABANDON } kind;
-	uint64_t name;        /* dc_array_write_name() */
-	uint64_t uncut_since; /* dc_array_write_uncut() */
-	bool shortens;        /* dc_array_punch_end() */
-	bool dense;           /* dc_array_read_dense() */
-	bool first;           /* dc_array_read_first() */
+	uint64_t name;        /* from dc_array_write_name() */
+	uint64_t uncut_since; /* from dc_array_write_uncut() */
+	bool shortens;        /* the call is dc_array_punch_end() */
+	bool dense;           /* the call is dc_array_read_dense() */
+	bool first;           /* the call is dc_array_read_first() */
 };
 
 struct array_io;
@@ -35,11 +35,11 @@ struct chunk_req {
 	uint32_t recx_max;
 	daos_recx_t recx_fixed[RECX_FIXED];
 	uint64_t bytes;
-	uint64_t data_end; /* reads: cell behind the last one that had data */
-	uint64_t name;     /* of its write, or 0 */
+	uint64_t data_end; /* for reads: the cell after the last one that had data */
+	uint64_t name;     /* the random name of its write, or 0 */
 	bool written;
 	struct obj_span span;
-	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
+	struct obj_stored stored; /* where and when it was stored; epoch 0: it cannot be undone */
 	struct sgl_vec vec;
 	struct chunk_req *next_part;
 };
@@ -57,21 +57,21 @@ struct array_io {
 	struct array *array;
 	uint64_t chunk_cells;
 	struct array_io_args *args;
-	uint64_t cells; /* from here on the ranges mean nothing */
-	bool undoable;  /* a write of several requests */
-	bool in_order;  /* none of them extends the array before the one that it continues */
+	uint64_t cells; /* the ranges are ignored from this cell on */
+	bool undoable;  /* it is a write of several requests, and is undone if one fails */
+	bool in_order;  /* no request extends the array before the one that it continues */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;
 	struct chunk_req first;  /* reqs points here while one is enough */
-	struct chunk_req *parts; /* of requests that had to be divided, chained */
+	struct chunk_req *parts; /* a chain of the parts of requests that had to be divided */
 	uint64_t data_end;       /* the highest of all requests */
 	struct hole *holes;
 	uint32_t hole_nr;
 	uint32_t hole_max;
 };
 
-/* Return the first cell of a request, and the one behind its last extent. */
+/* req_first() returns the first cell of a request, and req_end() the cell after its last extent. */
 static inline uint64_t
 req_first(const struct chunk_req *req)
 {
@@ -95,7 +95,7 @@ struct req_terms {
 
 struct iov_iter;
 
-/* Add the requests for these ranges. it is their memory, or NULL. */
+/* Add the requests for these ranges. `it` iterates over their memory, and may be NULL. */
 int array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it);
 /* Punch the ranges. op has joined its transaction. */
 int co_fn array_punch(struct op *op, struct array *array, struct array_io_args *args);
@@ -108,7 +108,7 @@ int array_io_add_hole(struct array_io *io, const struct hole *hole, uint64_t cel
 int co_fn array_io_send(void *arg, uint32_t i);
 /* Send a request. It counts as written afterwards if it is stored, and not only staged. */
 int co_fn array_req_send(struct chunk_req *req, struct req_terms terms);
-/* Return its extents, and its name for struct obj_io. */
+/* Return a request's extents, and its name for struct obj_io. */
 daos_iod_t array_req_iod(const struct chunk_req *req);
 uint64_t array_req_name(const struct chunk_req *req);
 /* Return obj_io.call_rec. */
@@ -118,8 +118,9 @@ uint64_t array_io_call_cells(const struct array_io *io);
 int co_fn array_io_store(struct array_io *io);
 void array_io_fini(struct array_io *io);
 
-/* Fill the holes of a read that lie inside the array, and count the cells beyond its end. end_seen
- * is what the array had under that name before the first request of the read. */
+/* Fill the holes of a read that lie inside the array with zeros, and count the cells beyond its
+ * end. end_seen is the value that the array's field of that name had before the read's first
+ * request. */
 int co_fn array_read_finish(struct array_io *io, uint64_t end_seen);
 
 #endif

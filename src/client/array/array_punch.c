@@ -1,10 +1,10 @@
 /*
  * Punching holes. The size stays, so a last cell in a hole becomes one of zeros.
  *
- * A chunk that a hole covers goes with its dkey. A punched extent would stay in the index of the
- * parity members for good.
+ * If a hole covers a whole chunk, the chunk's dkey is punched. A punched extent would stay in the
+ * index of the parity members for good.
  *
- * A punch goes by the size that it has read. It removes cells only in transactions that find the
+ * A punch relies on the size that it has read. It removes cells only in transactions that find the
  * array still that long, so it never takes the last cell of an array that has been shortened. The
  * append lock only spares it conflicts. It is repeated if a write has changed the end meanwhile,
  * and then counts as the later call.
@@ -32,7 +32,8 @@ enum {
 	HOLE_PER_GROUP = 2,
 	LIST_NR = 512,
 	BATCH_NR = 256,
-	/* A writer may change the end without a pause. */
+	/* A writer may change the end without a pause. From these rounds on, the punch no longer
+	 * depends on the last cell, no longer checks the end afterwards, and gives up. */
 	CONTENDED_ROUND = 2,
 	LAST_CHECKED_ROUND = 6,
 	ROUND_NR = 64,
@@ -42,7 +43,7 @@ struct hole_punch {
 	struct op *op;
 	struct array *array;
 	uint64_t chunk_cells, size;
-	uint64_t new_size; /* less than size: dc_array_punch_end() shortens the array */
+	uint64_t new_size; /* less than size if dc_array_punch_end() shortens the array */
 	uint64_t owner;    /* of the append lock */
 	bool is_guarded;   /* it makes transactions of its own */
 	bool is_contended;
@@ -66,7 +67,8 @@ range_remove(void *arg, uint32_t i)
 				       &(uint64_t){range->rg_idx / p->chunk_cells + 1});
 }
 
-/* What may need room comes first. */
+/* Remove the ranges of p->part. The new last cell is written first, because that may fail for lack
+ * of space. */
 static int co_fn
 part_remove(struct hole_punch *p, uint32_t nr)
 {
@@ -127,7 +129,8 @@ part_commit(struct hole_punch *p, uint32_t nr)
 	return rc;
 }
 
-/* Ranges with too many kept versions for one change go in halves. */
+/* Remove these ranges. If they have too many kept versions for one change, they are removed in
+ * halves. */
 static int co_fn
 ranges_remove(struct hole_punch *p, const daos_range_t *ranges, uint32_t nr)
 {
@@ -194,7 +197,7 @@ chunk_batch_punch(struct chunk_batch *b)
 	return rc;
 }
 
-/* Few chunks: punch each that is in a used group. */
+/* Punch a few chunks, by naming each one that is in a used group. */
 static int co_fn
 punch_range(struct chunk_batch *b, const struct obj_found *found)
 {
@@ -209,7 +212,7 @@ punch_range(struct chunk_batch *b, const struct obj_found *found)
 	return rc ?: chunk_batch_punch(b);
 }
 
-/* Many: punch those that exist. */
+/* Punch many chunks, by listing those that exist. */
 static int co_fn
 punch_listed(struct chunk_batch *b)
 {
@@ -239,7 +242,8 @@ punch_listed(struct chunk_batch *b)
 	return rc;
 }
 
-/* A listing costs a request for each group. A transaction has to hold all its punches. */
+/* A listing costs a request for each group, so it is used only for many chunks. In a transaction it
+ * is used earlier, because that has to hold all its punches. */
 int co_fn
 array_chunks_punch(struct op *op, struct array *array, const struct obj_found *found,
 		   uint64_t first, uint64_t last, struct hole_punch *punch)
@@ -275,7 +279,8 @@ ranges_meet(const daos_array_iod_t *iod, struct obj_span span)
 	return false;
 }
 
-/* It leaves the last cell out. */
+/* Divide a hole into chunks and parts of chunks, and add them to the batch. The array's last cell
+ * is left out. */
 static int co_fn
 hole_divide(struct hole_punch *p, daos_range_t hole, const struct obj_found *found)
 {
@@ -295,7 +300,8 @@ hole_divide(struct hole_punch *p, daos_range_t hole, const struct obj_found *fou
 	return rc;
 }
 
-/* -DER_TX_RESTART: a write has changed the last cell, or has extended the array within a hole. */
+/* Check the end after a punch. Returns -DER_TX_RESTART if a write has changed the last cell, or has
+ * extended the array within a hole. */
 static int co_fn
 punched_end_check(struct hole_punch *p, const daos_array_iod_t *iod)
 {

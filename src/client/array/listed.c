@@ -1,6 +1,7 @@
 /*
- * The table of listed.h. It belongs to the process, because a program may ask through any handle of
- * the container. It has two generations, and drops the older one when the newer one is full.
+ * The table of the sizes of small files that libdfs has listed (listed.h). It belongs to the
+ * process, because a program may ask through any handle of the container. It has two generations,
+ * and drops the older one when the newer one is full.
  */
 #define LOG_FACILITY "array"
 
@@ -19,7 +20,7 @@ enum { SLOTS_MIN = 1024, SLOTS_MAX = 1 << 19 }; /* of a generation; half of them
 
 struct listed {
 	daos_obj_id_t oid;
-	uint64_t cont; /* a hash of its uuid; 0: the slot is free */
+	uint64_t cont; /* a hash of its uuid, or 0 if the slot is free */
 	uint64_t size;
 };
 
@@ -54,7 +55,8 @@ cont_hash(const uuid_t uuid)
 	return hash_bytes(uuid, sizeof(uuid_t), 0) | 1;
 }
 
-/* The slot of the file, or the free one where it belongs. NULL: there are no slots. */
+/* The slot of the file, or the free one where it belongs. Returns NULL if the generation has no
+ * slots. */
 static struct listed *
 slot_of(const struct generation *g, const struct listed *key)
 {

@@ -10,7 +10,8 @@
 
 #include <daos_types.h>
 
-/* A mode of libdfs's own arrays: their size is always what they store. */
+/* An open mode for the arrays of libdfs itself: their size is always what they store, and never a
+ * listed one. */
 #define DC_OO_STORED_SIZE (1u << 30)
 
 /* Record the sizes of files that libdfs has listed. They apply as long as the arrays have never
@@ -18,8 +19,8 @@
 __attribute__((visibility("default"))) int
 dc_array_listed(daos_handle_t coh, uint32_t nr, const daos_obj_id_t *oids, const uint32_t *sizes);
 
-/* Get the size of an array that was never written: 0 unless it was listed. -DER_NONEXIST: it may
- * have been listed, and forgotten since. */
+/* Get the size of an array that was never written. It is 0 unless the file was listed.
+ * -DER_NONEXIST: it may have been listed, but the size has been forgotten since. */
 int listed_size(const uuid_t cont, daos_obj_id_t oid, uint64_t *ret_size);
 /* Forget those sizes. The last daos_fini() calls this. */
 void listed_forget_all(void);

@@ -1,6 +1,8 @@
-/* See merge.h. Each chunk gets one update, on the condition that its range is unchanged. Older
- * pools and erasure-coded groups without parity members refuse that condition, so a merge can also
- * use a transaction. */
+/*
+ * Writes to an array that never undo what another client writes (merge.h). Each chunk gets one
+ * update, on the condition that its range is unchanged. Older pools and erasure-coded groups
+ * without parity members refuse that condition, so a merge can also use a transaction.
+ */
 #define LOG_FACILITY "array"
 
 #include "client/array/merge.h"
@@ -24,7 +26,9 @@ enum { TX_ATTEMPT_NR = 2, KEEP_ATTEMPT_NR = 4 };
 struct merge {
 	daos_handle_t oh, th;
 	const uint8_t *data;
-	const uint8_t *original; /* NULL: write all of data, if it is unchanged since that epoch */
+	/* If NULL, all of `data` is written, provided that the range is unchanged since the epoch
+	 * `since`. */
+	const uint8_t *original;
 	uint64_t off, len, since;
 };
 
@@ -34,7 +38,8 @@ struct piece {
 	daos_recx_t recx;
 };
 
-/* With since 0 it is a fetch, which leaves the memory of holes alone. */
+/* Write a piece, on the condition that it is unchanged since that epoch. With `since` 0 it fetches
+ * the piece instead, and leaves the memory of holes alone. */
 static int co_fn
 piece_transfer(struct op *op, struct piece *p, const uint8_t *buf, uint64_t since)
 {
@@ -60,7 +65,8 @@ piece_transfer(struct op *op, struct piece *p, const uint8_t *buf, uint64_t sinc
 	return rc == -DER_NONEXIST ? -DER_AGAIN : rc;
 }
 
-/* The query leaves a read timestamp, so every write that it has not seen gets a higher epoch. */
+/* Get the epoch of the chunk's latest write. The query leaves a read timestamp, so every write that
+ * it has not seen gets a higher epoch. */
 static int co_fn
 piece_epoch(struct op *op, struct piece *p, uint64_t *ret_epoch)
 {
@@ -120,9 +126,11 @@ merge_run(struct op *op, struct array *array, const struct merge *m)
 }
 
 /*
+ * Write a cell again with the value that it has, so that no write that is taken back can remove it.
+ *
  * An attempt fails if another update has changed the cell, and that update may yet be taken back.
- * The one after it has found the cell written, so it stays. A group that cannot check the condition
- * has lost the leader that could tell what to take back.
+ * The attempt after it has found the cell written, so the cell stays. A group that cannot check the
+ * condition has lost the leader that could tell what to take back.
  */
 static int co_fn
 cell_rewrite(struct op *op, struct array *array, uint64_t cell)

@@ -1,5 +1,8 @@
-/* Writes to an array of bytes that never undo what another client writes. libdaos exports these for
- * libdfs. They give -DER_AGAIN if they cannot do that, and may then have written some chunks. */
+/*
+ * Writes to an array of bytes that never undo what another client writes. libdaos exports these for
+ * libdfs. They fail with -DER_AGAIN if another client's write is in the way, and may then have
+ * written some chunks.
+ */
 #ifndef CLIENT_ARRAY_MERGE_H
 #define CLIENT_ARRAY_MERGE_H
 
@@ -9,8 +12,8 @@
 
 /* Return an epoch that is at least that of every write which this client has made or read. */
 daos_epoch_t dc_epoch_seen(void);
-/* Return the newest epoch of an array. Every write that the array lacks afterwards gets a higher
- * epoch than dc_epoch_seen() had before. */
+/* Get the newest epoch of an array. It also advances the targets' clocks: every write that they
+ * have not stored yet gets a higher epoch than dc_epoch_seen() returned before the call. */
 int dc_array_fence(daos_handle_t oh, daos_epoch_t *ret_epoch);
 /* Write a range if nobody has changed it after that epoch. */
 int dc_array_write_unchanged(daos_handle_t oh, const void *data, daos_off_t off, daos_size_t len,

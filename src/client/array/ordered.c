@@ -29,12 +29,12 @@ constexpr uint32_t WINDOW_LOSSES_MAX = 3;
 constexpr uint32_t SLOW_DIVISOR = 4;
 
 struct step {
-	struct step *before; /* NULL: it begins a run */
+	struct step *before; /* NULL if the step begins a run */
 	uint32_t first, end; /* its requests */
 	bool is_window;
-	bool has_sent;          /* a piece of its window */
+	bool has_sent;          /* a piece of its window has been sent */
 	uint32_t unanswered_nr; /* of those pieces */
-	int piece_rc;           /* the first error of one */
+	int piece_rc;           /* the first error of one of them */
 	struct co_future answered;
 	struct co_future ended;
 };
@@ -49,13 +49,14 @@ struct round {
 	struct array_io *io;
 	uint32_t single_end; /* the requests before this one are ordinary updates */
 	bool may_overwrite;  /* an ordinary update is first tried without waiting for its turn */
-	uint64_t first_id;   /* of request 0, to which the others add their index */
+	/* The id of the piece for request 0. The other requests add their index to it. */
+	uint64_t first_id;
 	struct step *steps;
 	uint32_t step_nr;
 	struct task *tasks; /* each waits only for earlier ones */
 	uint32_t task_nr;
 	const struct step *failed; /* the first step that has failed, or NULL */
-	int rc;                    /* of that */
+	int rc;                    /* the error of that step */
 };
 
 /* --- the plan of a round --- */
@@ -68,7 +69,8 @@ follows(const struct array_io *io, uint32_t i)
 	       req_end(&io->reqs[i - 1]) == req_first(&io->reqs[i]);
 }
 
-/* Deltas depend on what a stripe holds when they are stored, so they cannot be staged. */
+/* Does the request update parity with deltas? Those depend on what a stripe holds when they are
+ * stored, so such a request cannot be staged. */
 static bool
 needs_deltas(const struct array_io *io, const struct chunk_req *req)
 {
@@ -202,7 +204,8 @@ update_store(struct round *round, struct step *step, struct chunk_req *req)
 	return rc == -DER_NONEXIST && terms.uncut_since != 0 ? WINDOW_CUT : rc;
 }
 
-/* Two windows of a run are in flight. The leader stores an overwrite at once. */
+/* Send one piece of a window. It waits for the step before the last, so two windows of a run are in
+ * flight. The leader stores an overwrite at once. */
 static void co_fn
 piece_stage(struct round *round, struct step *step, struct chunk_req *req)
 {
@@ -242,8 +245,9 @@ window_fill(const struct round *round, const struct step *step, struct window *w
 	}
 }
 
-/* The first commit of a run goes with its pieces. So one window takes one round trip, and an
- * asynchronous write of it needs no poll. All pieces have their answers when this returns. */
+/* Commit a window. The first commit of a run is sent together with its pieces. So one window takes
+ * one round trip, and an asynchronous write of it needs no poll. All pieces have their answers when
+ * this returns. */
 static int co_fn
 window_store(struct round *round, struct step *step, struct window *w)
 {
@@ -340,8 +344,9 @@ round_run(struct round *round)
 	return round->rc;
 }
 
-/* Repeat a window that has lost its staged data. After any other refusal its pieces go one by one.
- * Without room all the rest does, so that the write stores what fits. */
+/* Run rounds until the write is stored. A window that has lost its staged data is repeated. After
+ * any other refusal its pieces are sent one by one. If space has run out, all the rest is, so that
+ * the write stores what fits. */
 static int co_fn
 rounds_run(struct round *round)
 {
@@ -359,7 +364,8 @@ rounds_run(struct round *round)
 		loss_nr = failed->first == lost_first ? loss_nr + 1 : 1;
 		lost_first = failed->first;
 		CODE_PROBE("window-staged-again", rc == WINDOW_LOST);
-		/* In a pool without a data tier, one log record has a target's part of a window. */
+		/* In a pool without a data tier, a target's part of a window has to fit into one
+		 * log record. */
 		if (rc == -DER_REC2BIG && piece_nr > 1)
 			atomic_store(&round->io->array->window_max, piece_nr / 2);
 		else if (is_too_slow && piece_nr >= SLOW_DIVISOR)

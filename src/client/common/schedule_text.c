@@ -1,4 +1,4 @@
-/* A schedule of snapshots as text. */
+/* Parsing and printing a schedule of snapshots, such as "24h+7d+4w". */
 #include "client/common/schedule_text.h"
 
 #include <stdio.h>

@@ -12,7 +12,7 @@
 
 /* Parse a schedule. Returns 0 or -DER_INVAL. */
 int schedule_parse(const char *text, size_t len, uint64_t *ret_schedule);
-/* Returns what snprintf() returns. */
+/* Write a schedule as text. Returns what snprintf() returns. */
 int schedule_print(uint64_t schedule, char *buf, size_t size);
 
 #endif

@@ -1,4 +1,7 @@
-/* See adopt.h. Some process must have kept the holds until now. */
+/*
+ * Taking over the pool and container handles of a process that has ended (adopt.h). Some process
+ * must have kept their holds (../core/hold.h) until now, or the service has closed them.
+ */
 #include "client/cont/adopt.h"
 
 #include "base/err.h"

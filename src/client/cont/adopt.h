@@ -1,4 +1,7 @@
-/* Taking over the handles of a process that has ended. */
+/*
+ * Taking over the handles of a process that has ended, as a new dfuse does when it replaces an old
+ * one.
+ */
 #ifndef CLIENT_CONT_ADOPT_H
 #define CLIENT_CONT_ADOPT_H
 
@@ -6,9 +9,9 @@
 
 /* Ask the service whether an imported handle is open. */
 __attribute__((visibility("default"))) int dc_cont_verify(daos_handle_t coh);
-/* With handles, treat an imported container handle and its pool handle as this process's own, so
- * that closing them ends them. The same for a session of locks, unless that is 0. Returns a DER
- * code. */
+/* If `handles` is set, treat an imported container handle and its pool handle as this process's
+ * own, so that closing them ends them. If `session` is not 0, take over that session of locks too.
+ * Returns a DER code. */
 __attribute__((visibility("default"))) int dc_cont_adopt(daos_handle_t coh, bool handles,
 							 uint64_t session);
 /* Tell the service that no older program uses these handles any more, so that they do not block an

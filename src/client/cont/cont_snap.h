@@ -4,7 +4,8 @@
 
 #include "client/cont/cont.h"
 
-/* Return the epoch of the newest snapshot; 0: there is none, or the service has not said. */
+/* Return the epoch of the newest snapshot. It is 0 if there is none, or if the service has not
+ * answered. */
 uint64_t co_fn cont_snap_newest(struct op *op, struct cont *cont);
 
 #endif

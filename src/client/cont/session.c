@@ -1,13 +1,15 @@
 /*
- * The client's side of sessions (proto/session.h, client/lib/for_dfs.h).
+ * The client's side of sessions (proto/session.h, client/lib/for_dfs.h). A session names what a
+ * process holds on the servers. If the process falls silent, others can have the session fenced:
+ * the engines then refuse its requests.
  *
  * A container handle has at most three sessions in a process: one for locks and receipts, the
  * holder's for delegations and delayed changes, and one for open files. A fence of the second
- * therefore costs no lock, and nobody fences the third. Each
- * is opened when the process first wants to hold something, and stays open. It has a hold of its
- * own, so it ends with the process even if others share the handle. The agent's lease keeps it
- * alive, and the client asks the service only before it grants something new or when an engine
- * refuses the capability.
+ * therefore costs no lock, and nobody fences the third. Each is opened when the process first wants
+ * to hold something, and stays open. It has a hold of its own at the agent (../core/hold.h), so it
+ * ends with the process even if others share the handle. The agent's lease keeps it alive, and the
+ * client asks the service only before it grants something new or when an engine refuses the
+ * capability.
  */
 #define LOG_FACILITY "cont"
 
@@ -34,7 +36,8 @@ enum {
 	OPENING_MS = 2,
 };
 
-/* Only the number of a holder's session has SESSION_KINDS. */
+/* The place in the handle for a session with this id. Only the id of a holder's session has bits of
+ * SESSION_KINDS. */
 static struct cont_session *
 session_at(struct cont *cont, uint64_t id)
 {
@@ -83,8 +86,12 @@ cont_silent_ranks(const struct cont *cont, uint64_t now_ns, uint32_t ret_ranks[C
 	return nr;
 }
 
-/* -DER_EVICTED: the session has ended. A process that has joined another's session can do with an
- * older answer if it needs only the capability. report may be NULL. */
+/*
+ * Renew a session at the service. Returns -DER_EVICTED if it has ended. `report` may be NULL.
+ *
+ * With max_age_ms, an answer of that age will do. That is for a process that has joined another's
+ * session and needs only the capability.
+ */
 static int co_fn
 session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms,
 	      uint64_t deadline_ns, struct dc_report *report)
@@ -190,8 +197,8 @@ session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewe
 
 /* --- opening --- */
 
-/* The hold comes first, as for a handle. If the request fails, the agent ends what it has opened.
- */
+/* Open a session. As for a handle, the hold is taken first, so if the request fails, the agent ends
+ * what it may have opened. */
 static int co_fn
 session_open(struct op *op, struct cont *cont, uint64_t kinds, uint64_t deadline_ns)
 {
@@ -319,7 +326,8 @@ struct opens_call {
 	struct dc_report report;
 };
 
-/* A rollback or an expired lease may have ended the session. */
+/* Send the report under the session for open files. That is opened again if a rollback or an
+ * expired lease has ended it. */
 static int co_fn
 opens_report_op(struct op *op, void *arg)
 {

@@ -40,7 +40,8 @@ ask(struct client *client, uint32_t method, const uuid_t key, const uuid_t handl
 	return client_share_ask(client, &req, method == AGENT_SHARE_FIND ? offer : NULL);
 }
 
-/* The key covers all that the service records with a handle, or checks when it opens one. */
+/* Make the key under which processes find a shared connection. It covers all that the service
+ * records with a handle, or checks when it opens one. */
 static int
 key_make(struct client *client, const struct dc_connection *c, uuid_t ret_key)
 {
@@ -66,8 +67,8 @@ key_make(struct client *client, const struct dc_connection *c, uuid_t ret_key)
 	return packed != NULL ? 0 : -DER_NOMEM;
 }
 
-/* The open files of this process must not outlast it. The agent reports only on a hold's file that
- * counts users. */
+/* Give this process a token of its own, because its open files must not outlast it. That is done
+ * only if the hold's file counts its users, because the agent reports on no other. */
 static void
 token_separate(struct cont *cont)
 {
@@ -97,7 +98,8 @@ join(struct client *client, struct dc_connection *c, const ProtobufCBinaryData *
 	return false;
 }
 
-/* An empty offer tells the waiting processes to connect by themselves. */
+/* Offer the new handles to other processes. If the connection has failed, the offer is empty, which
+ * tells the waiting processes to connect by themselves. */
 static void
 offer_make(struct client *client, const struct dc_connection *c, const uuid_t key, bool is_open)
 {

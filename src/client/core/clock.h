@@ -1,6 +1,7 @@
 /*
- * The time that a client stores, as in the times of files. It is the node's own while that is near
- * the system time, and otherwise the system time, so that a wrong clock does not reach other nodes.
+ * The time that a client stores, as in the times of files. The system time is that of the
+ * management service. The client uses its node's clock while that is near the system time, and
+ * otherwise the system time, so that a wrong clock does not reach other nodes.
  */
 #ifndef CLIENT_CLOCK_H
 #define CLIENT_CLOCK_H
@@ -12,7 +13,7 @@
 
 /* Any thread may use it. Start with zeros. */
 struct client_time {
-	_Atomic uint64_t offset_ns; /* of the system time to the monotonic clock; 0: not known */
+	_Atomic uint64_t offset_ns; /* the system time minus the monotonic clock; 0: not known */
 	_Atomic uint64_t told_ns;   /* monotonic: when the log last said that the clock is wrong */
 };
 

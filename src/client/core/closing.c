@@ -1,4 +1,7 @@
-/* The call that comes before a handle is closed. */
+/*
+ * The callback that runs before a pool or container handle is closed. libdfs uses it to store its
+ * buffered writes (../lib/closing.h).
+ */
 #include "client/lib/closing.h"
 
 #include <stddef.h>

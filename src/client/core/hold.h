@@ -1,6 +1,6 @@
 /*
- * A hold: this process has a pool or container handle, and its node knows. The service keeps the
- * handle open while some node holds it (server/agent/README.md).
+ * A hold tells the node's agent that this process has a pool or container handle. The service keeps
+ * the handle open while some node holds it (server/agent/README.md).
  *
  * A hold is a mapping of a tiny file and needs no descriptor. A child inherits it by fork(), and it
  * ends with exec or with the process.
@@ -14,23 +14,27 @@
 
 #include "proto/agent.pb-c.h"
 
+/* The contents of that file. */
 struct hold_file {
+	/* The agent changes this when it finds that the handle is not open. */
 	_Atomic uint8_t doubts;
-	_Atomic uint32_t user_nr; /* of a shared pool handle (cont/share.c) */
-	uint32_t hold_nr;         /* that have got a number; only the agent uses it */
+	_Atomic uint32_t user_nr; /* the processes that share a pool handle (cont/share.c) */
+	uint32_t hold_nr;         /* the holds that have got a number; only the agent uses it */
 };
 
 struct hold {
 	uuid_t node;
-	/* Changes when the agent finds that the handle is not open. NULL: the hold is empty. */
+	/* Points to hold_file.doubts in the mapping. NULL: the hold is empty. */
 	const _Atomic uint8_t *doubts;
-	uint32_t number; /* tells it from the node's other holds of the handle; 0: it has none */
+	uint32_t number; /* differs from that of the node's other holds of the handle; 0: none */
 };
 
-/* The agent, or its twin in the simulator. take() leaves the hold empty if it fails. */
+/* The calls to the agent, which the simulator replaces. take() leaves the hold empty if it
+ * fails. */
 struct hold_ops {
 	void (*take)(void *arg, const uuid_t handle, struct hold *hold);
-	void (*try_take)(void *arg, const uuid_t handle, struct hold *hold); /* it hardly waits */
+	/* Like take(), but hardly waits. */
+	void (*try_take)(void *arg, const uuid_t handle, struct hold *hold);
 	void (*drop)(void *arg, struct hold *hold);
 	/* Make an AGENT_SHARE_ request. ret_body may be NULL; its data is malloced. */
 	int (*share)(void *arg, Agent__Request *req, ProtobufCBinaryData *ret_body);
@@ -57,6 +61,7 @@ hold_node(struct hold *hold)
 				     .data = hold->node};
 }
 
+/* Move a hold out of *from, which is empty afterwards. */
 static inline struct hold
 hold_steal(struct hold *from)
 {

@@ -1,4 +1,7 @@
-/* For a process that passes its holds (hold.h) to another one. */
+/*
+ * For a process that passes its holds to another one. A hold (hold.h) tells the node's agent that a
+ * process still uses a handle or a session, so that the agent keeps it open.
+ */
 #ifndef CLIENT_HOLD_WATCH_H
 #define CLIENT_HOLD_WATCH_H
 

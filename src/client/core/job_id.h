@@ -5,7 +5,7 @@
 #include <stdcountof.h>
 #include <stdlib.h>
 
-/* "" if the environment names none. */
+/* Return the job's id, or "" if the environment names none. */
 static inline char *
 job_id(void)
 {

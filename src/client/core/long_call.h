@@ -1,4 +1,4 @@
-/* A blocking call that moves much data has workers (runtime/workers.h) until it returns. */
+/* A blocking call that moves much data gets worker threads (runtime/workers.h) until it returns. */
 #ifndef CLIENT_LONG_CALL_H
 #define CLIENT_LONG_CALL_H
 

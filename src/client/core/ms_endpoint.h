@@ -1,4 +1,6 @@
-/* A connection to the management service whose owner may move to another interface. */
+/*
+ * For a connection to the management service whose client may switch to another network interface.
+ */
 #ifndef CLIENT_CORE_MS_ENDPOINT_H
 #define CLIENT_CORE_MS_ENDPOINT_H
 

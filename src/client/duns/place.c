@@ -18,8 +18,8 @@ struct search {
 	struct duns_place *place;
 	struct dfuse_place answer; /* its path is "" unless dfuse has named the container */
 	bool by_link;
-	char dir[PATH_MAX];  /* where the search stands */
-	char rest[PATH_MAX]; /* from there to the path */
+	char dir[PATH_MAX];  /* the directory that the search has reached */
+	char rest[PATH_MAX]; /* the path from there to the file */
 };
 
 static int
@@ -39,7 +39,8 @@ is_in_snapshot(const struct search *s)
 	return s->place->epoch != 0 && !s->place->in_list;
 }
 
-/* Take the container from dfuse or from a link at this path. ENODATA: neither tells. */
+/* Take the container from dfuse or from a link at this path. Returns ENODATA if neither names
+ * one. */
 static int
 container_ask(struct search *s, const char *path, struct duns_attr_t *attr)
 {
@@ -63,7 +64,7 @@ container_ask(struct search *s, const char *path, struct duns_attr_t *attr)
 	return duns_parse_attr(a->container, sizeof(a->container), attr);
 }
 
-/* Go to the parent. False: this is the root of the mount. */
+/* Move the search to the parent directory. Returns false at the root of the mount. */
 static bool
 ascend(struct search *s, bool from_list)
 {
@@ -80,7 +81,8 @@ ascend(struct search *s, bool from_list)
 	return true;
 }
 
-/* rc is the answer for s->dir. In a snapshot, only the attribute of the mount's root counts. */
+/* Go up until a directory names the container. rc is the answer for s->dir. In a snapshot, only the
+ * attribute of the mount's root counts. */
 static int
 search_upwards(struct search *s, int rc, struct duns_attr_t *attr)
 {

@@ -1,4 +1,7 @@
-/* What the kernel shows at a path. Results are errno values. */
+/*
+ * Finding the container and the directory that a path of the file system leads to. Results are
+ * errno values.
+ */
 #ifndef CLIENT_DUNS_PLACE_H
 #define CLIENT_DUNS_PLACE_H
 
@@ -14,26 +17,28 @@
 
 #include "base/os/compat.h"
 
-/* For getxattr() on a directory. dfuse before 7.0.1 does not answer it, and none does below a
- * .snapshots. ESTALE: the directory has been renamed or removed on another node. */
+/* Ask getxattr() for this name on a directory, and dfuse answers with a struct dfuse_place. dfuse
+ * before 7.0.1 does not answer, and none does below a .snapshots directory. ESTALE: the directory
+ * has been renamed or removed on another node. */
 #define PLACE_XATTR "system.daos.place"
 struct dfuse_place {
 	char container[DUNS_MAX_XATTR_LEN + 1]; /* as in DUNS_XATTR_NAME */
 	uint8_t has_xattrs;                     /* 0: the directory cannot be a link */
-	char path[PATH_MAX];                    /* "" for the root; the value ends with it */
+	char path[PATH_MAX]; /* in the container; "" for the root; the value ends after it */
 };
 
 struct duns_place {
 	daos_epoch_t epoch; /* of the snapshot that the path shows, or 0; also set after an error */
 	bool in_list;       /* the path leads through .snapshots/NAME */
-	bool is_old_link;   /* it is a link in that snapshot, and was not followed */
+	/* The path is a link to a container in that snapshot, and was not followed. */
+	bool is_old_link;
 	char link[PATH_MAX]; /* the component whose attribute has named the container; "": none */
 };
 
 #pragma GCC visibility push(default)
 /* Find the container, the snapshot and the directory at a path of the file system. Call
  * duns_destroy_attr() after a success. ENODATA: the path is in no container. EXDEV: it is a
- * .snapshots. ESTALE: no name is known that leads to it. */
+ * .snapshots directory itself. ESTALE: no name is known that leads to it. */
 int duns_place_find(const char *path, struct duns_attr_t *attr, struct duns_place *ret_place);
 #pragma GCC visibility pop
 

@@ -4,17 +4,19 @@
 
 #include <daos_array.h>
 
-/* It begins as zeros. */
+/* The state of a held lock. Initialize it with zeros. */
 struct dc_append_hold {
 	struct obj *obj;
 	uint64_t owner;
-	uint64_t end; /* the caller sets it to where its last part has ended; 0: there was none */
+	/* The caller sets this to the end of its last part, or to 0 if there was none. */
+	uint64_t end;
 	bool is_overtaken; /* result: the array no longer ends there */
 };
 
 #pragma GCC visibility push(default)
 
-/* Append a part, and keep the lock. An empty list only takes it. -DER_IO with is_overtaken. */
+/* Append a part, and keep the lock. With an empty list it only takes the lock. If the array no
+ * longer ends at hold->end, it fails with -DER_IO and sets is_overtaken. */
 int dc_array_append_held(daos_handle_t oh, d_sg_list_t *sgl, struct dc_append_hold *hold,
 			 daos_off_t *ret_off);
 void dc_append_hold_end(struct dc_append_hold *hold);

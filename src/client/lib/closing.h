@@ -1,10 +1,14 @@
-/* libdfs stores its buffered writes before the program takes away the handles that they need. */
+/*
+ * A callback by which libdfs stores its buffered writes before the program closes the handles that
+ * they need.
+ */
 #ifndef CLIENT_LIB_CLOSING_H
 #define CLIENT_LIB_CLOSING_H
 
 #include <stdbool.h>
 
-/* For destructors: has a signal handler interrupted a call of this thread? It can make no other. */
+/* For destructors: has a signal handler interrupted a call of this thread? The thread can then make
+ * no other call. */
 __attribute__((visibility("default"))) bool dc_call_is_interrupted(void);
 /* daos_cont_close(), daos_pool_disconnect() and daos_fini() call fn first, unless it is NULL.
  * If it returns false, they fail with -DER_BUSY. */

@@ -23,13 +23,13 @@ int dc_job_launch(daos_event_t *ev, dc_job_fn_t fn, void *arg);
 /* Start a job that nobody waits for, on the caller's context. It goes on whenever that context
  * waits for something. dc_later_wait() waits for these jobs, and at most 16 exist at a time. */
 int dc_job_later(dc_job_fn_t fn, void *arg);
-/* Wait for those of the caller's context, for at most ms unless that is 0. */
+/* Wait for such jobs of the caller's context, for at most ms unless that is 0. */
 int dc_later_wait(uint32_t ms);
 /* Inside a job: start another on the same context. The caller must see to it that the new job ends
  * before the context does. */
 int dc_job_spawn(dc_job_fn_t fn, void *arg, struct dc_job **ret_job);
-/* Make a running job's blocking calls fail with -DER_OP_CANCELED, or work again. Call it on the
- * job's thread. */
+/* Make a running job's blocking calls fail with -DER_OP_CANCELED, or with `canceled` false work
+ * again. Call it on the job's thread. */
 void dc_job_cancel(struct dc_job *job, bool canceled);
 /* Inside a job: return the outermost job, or its argument. */
 struct dc_job *dc_job_self(void);
@@ -49,7 +49,7 @@ void dc_thread_end(void);
 
 /* A flag of daos_tx_open(): nobody will read at the epoch of the commit. */
 #define DC_TF_NO_HISTORY (1ull << 62)
-/* Another: a commit that only removes does not wait for room in a full pool. */
+/* Another flag: a commit that only removes does not wait for space in a full pool. */
 #define DC_TF_NO_WAIT (1ull << 60)
 
 /* Return over how many targets a new container spreads its orphans. */
@@ -62,45 +62,49 @@ bool dc_obj_is_down(daos_handle_t oh);
 void dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont);
 /* Get a number that names the container handle on this node. It is never 0 and gives no access. */
 int dc_cont_token(daos_handle_t coh, uint64_t *ret_token);
-/* For how long the node behind a token has not renewed its lease. */
+/* dc_cont_silence() gets the time for which the node of a token has not renewed its lease, or this
+ * value if the client has ended. */
 #define DC_CLIENT_ENDED UINT32_MAX
 int dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms);
 /* Has the handle turned out to be closed for good? It makes no request. */
 bool dc_cont_evicted(daos_handle_t coh);
 
-/* --- sessions (proto/session.h), whose ids are tokens too --- */
+/* --- sessions (proto/session.h). Their ids are tokens too. To fence a session is to make the
+ * engines refuse its requests. --- */
 
-/* Get a session that nobody can fence for its silence at this moment; opened if there is none.
- * -DER_AGAIN: the node's agent does not renew its lease. */
+/* Get the process's session, and open one if there is none. At this moment, nobody can fence it for
+ * being silent. -DER_AGAIN: the node's agent does not renew its lease. */
 int dc_session_get(daos_handle_t coh, uint64_t *ret_token);
-/* The same for the holder's session, which is another one after dc_rights_intend(). The engines
- * take every change under it for a delayed one, whose room was reserved. */
+/* The same for the session that holds delegations, which is a separate one after
+ * dc_rights_intend(). The engines take every change under it for a delayed one, whose space was
+ * reserved. */
 int dc_holder_get(daos_handle_t coh, uint64_t *ret_token);
-/* Can nobody have fenced this session of the process? It makes no request. */
+/* Is it certain that nobody has fenced this session of the process? It makes no request. */
 bool dc_session_is_sure(daos_handle_t coh, uint64_t token);
 /* End a session of this process, and lose what it holds. That takes a second at most. */
 void dc_session_abandon(daos_handle_t coh, uint64_t token);
 /* Use the session of another process, from which this one has imported the container handle. */
 int dc_session_join(daos_handle_t coh, uint64_t token);
-/* Is this no longer the session of this process? With ask, the service is asked if the node may
- * have been silent. That takes a second at most. */
+/* Is this no longer a session of this process? With `ask`, it asks the service if the node may have
+ * been silent. That takes a second at most. */
 bool dc_session_ended(daos_handle_t coh, uint64_t token, bool ask);
 /* Make the running job read and write objects under this session, or with 0 under none. Those calls
  * fail with -DER_EVICTED once the session is fenced. Returns the former session. */
 uint64_t dc_session_bind(uint64_t token);
 /* Run fn as a job that is bound to the session. */
 int dc_session_run(uint64_t token, dc_job_fn_t fn, void *arg);
-/* Returns when no engine executes an update of the session any more. -DER_BUSY: its node renews
- * the lease, and force is false. */
+/* Fence a session. It returns when no engine executes an update of the session any more. -DER_BUSY:
+ * its node still renews the lease, and force is false. */
 int dc_session_fence(daos_handle_t coh, uint64_t token, bool force);
 
 /* daos_array_stat() that also gives an upper bound of the number of chunks that hold data. */
 int dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
 		  uint64_t *ret_chunk_nr);
 /*
- * Write at the end of an array of bytes, atomically, and say where. If check is not NULL, the write
- * is part of a transaction in which check() has returned 0. Any other result of check() is
- * returned, except that -DER_TX_RESTART begins again. -DER_OVERFLOW: the array would be too long.
+ * Write at the end of an array of bytes, atomically. *ret_off gets the offset. If check is not
+ * NULL, the write is part of a transaction in which check() has returned 0. Any other result of
+ * check() is returned, except that -DER_TX_RESTART begins again. -DER_OVERFLOW: the array would be
+ * too long.
  */
 int dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t th, void *arg),
 		    void *arg, daos_off_t *ret_off);

@@ -1,4 +1,7 @@
-/* Grants (proto/grant_defs.h), as libdaos exports them for libdfs. Results are DER codes. */
+/*
+ * Grants, as libdaos exports them for libdfs. A grant is space that a target reserves for a mount's
+ * delayed writes (proto/grant_defs.h). Results are DER codes.
+ */
 #ifndef CLIENT_LIB_GRANT_H
 #define CLIENT_LIB_GRANT_H
 
@@ -21,8 +24,8 @@ struct dc_members {
 
 #pragma GCC visibility push(default)
 
-/* Get the targets in service that store a dkey. It makes no request, and fails for a class
- * that is below the container's rd_fac. */
+/* Get the targets in service that store a dkey. It makes no request, and fails for a class that
+ * tolerates fewer failures than the container's rd_fac. */
 int dc_members_get(daos_handle_t coh, daos_obj_id_t oid, const daos_key_t *dkey,
 		   struct dc_members *ret_members);
 /* Ask a target for a grant of space in the project of oid. It waits for a few seconds at most. */

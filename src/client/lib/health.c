@@ -1,4 +1,4 @@
-/* The health of the system: see health.h. */
+/* Fetching the system's health report from the management service, for `daos health check`. */
 #include "client/lib/health.h"
 
 #include "client/event/event.h"

@@ -1,4 +1,7 @@
-/* For dfuse, which serves a whole node from one process. */
+/*
+ * Using all network interfaces of a node. dfuse needs that, because it serves the whole node from
+ * one process.
+ */
 #ifndef CLIENT_LIB_INTERFACES_H
 #define CLIENT_LIB_INTERFACES_H
 
@@ -6,7 +9,7 @@
 
 struct dc_network {
 	uint32_t interface_nr;
-	uint32_t thread_max; /* that fit into the limit on locked memory */
+	uint32_t thread_max; /* the most threads that fit into the limit on locked memory */
 };
 
 /* Make new threads take the node's interfaces in turn, unless the environment names one. Call it

@@ -1,4 +1,7 @@
-/* What libdaos exports for the repair of a container that has lost data. Results are DER codes. */
+/*
+ * What libdaos exports for the repair of a container that has lost data. A lost group refuses all
+ * requests until it is reset (client/dfs/check/README.md). Results are DER codes.
+ */
 #ifndef CLIENT_LIB_LOSSES_H
 #define CLIENT_LIB_LOSSES_H
 
@@ -8,18 +11,20 @@ struct dc_losses {
 	uint32_t loss_ver;    /* the map version of the container's last loss; 0: it has had none */
 	uint32_t pending;     /* one bit for each enum reset_scope that may have lost groups */
 	uint64_t reset_epoch; /* of the last reset, or 0 */
-	uint64_t older_to;    /* older copies may lack writes up to this epoch; 0: none is in use */
+	/* Groups that have gone on with older copies may lack writes up to this epoch. 0: there are
+	 * none. */
+	uint64_t older_to;
 	uint64_t chunk_max;   /* no file has larger chunks; 0: unknown */
 	uint32_t absence_ver; /* the last map version in which a target went down or returned */
 	uint64_t gave_up_ns;  /* when a request last failed because a rank was silent */
-	bool whole;           /* no target is down or resyncs */
-	/* What a reset would give now. -DER_UNREACH: a target is down, or a rebuild waits.
-	 * -DER_BUSY: a rebuild or resync runs. */
+	bool whole;           /* no target is down or resyncing */
+	/* The error that a reset would give now, or 0. -DER_UNREACH: a target is down, or a rebuild
+	 * is waiting. -DER_BUSY: a rebuild or resync is running. */
 	int reset_rc;
 };
 
-/* Were the I/O errors between two queries final, and not those of ranks that may return? A pool
- * without self_heal marks no rank down. */
+/* Do the I/O errors between two queries mean lost data, and not ranks that may return? It also
+ * checks gave_up_ns, because a pool without self_heal marks no rank down. */
 static inline bool
 dc_errors_were_final(const struct dc_losses *before, const struct dc_losses *after)
 {

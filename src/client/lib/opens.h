@@ -1,4 +1,7 @@
-/* What libdaos exports for a mount that keeps its open files. Results are DER codes. */
+/*
+ * What libdaos exports for a mount that renews the open delegations of its files
+ * (proto/opens_defs.h). Results are DER codes.
+ */
 #ifndef CLIENT_LIB_OPENS_H
 #define CLIENT_LIB_OPENS_H
 
@@ -7,9 +10,9 @@
 #pragma GCC visibility push(default)
 
 /*
- * Send a report, one at a time, which takes two seconds at most. *ticket is that of the last reply,
- * and becomes that of this one. The process has the service's pool map afterwards. -DER_NOSYS: the
- * pool takes no reports.
+ * Report on the mount's open files to the management service. Only one call may run at a time, and
+ * it takes two seconds at most. *ticket is that of the last reply, and becomes that of this one.
+ * The process has the service's pool map afterwards. -DER_NOSYS: the pool takes no reports.
  */
 int dc_opens_report(daos_handle_t coh, enum opens_report report, uint64_t *ticket);
 /*

@@ -8,10 +8,11 @@
 #include <daos_types.h>
 
 struct dc_placement {
-	bool needs_mark;   /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
+	/* An id gets version 2 of the placement only with OID_FMT_PLACEMENT_MARK. */
+	bool needs_mark;
 	bool widens_named; /* a directory widens although its class was named */
 	uint32_t rd_fac;
-	uint32_t class_fac;  /* what default classes tolerate; at least rd_fac */
+	uint32_t class_fac;  /* the failures that default classes tolerate; at least rd_fac */
 	uint64_t cell_bytes; /* of erasure codes */
 };
 

@@ -24,7 +24,7 @@ struct counts *_Atomic counts_own;
 static struct {
 	pid_t pid;
 	char path[COUNTS_PATH_LEN];
-	char dump_dir[PATH_MAX]; /* absolute; "" = no dump */
+	char dump_dir[PATH_MAX]; /* an absolute path, or "" if there is no dump */
 	char dump_path[PATH_MAX];
 } own;
 
@@ -67,7 +67,8 @@ now_ns(void)
 	return env_mono_ns(&env);
 }
 
-/* The program may change its directory before it exits. */
+/* Note the directory of the dump as an absolute path, because the program may change its directory
+ * before it exits. */
 static void
 dump_dir_note(const char *dir)
 {
@@ -146,8 +147,8 @@ static void __attribute__((destructor)) counts_exit(void)
 		unlink(own.path);
 }
 
-/* Nobody waits for a slot that is being named, because its process may have died. So two slots can
- * have the same pool, and readers add them up. */
+/* Find or take the slot of a pool. Nobody waits for a slot that is being named, because its process
+ * may have died. So two slots can have the same pool, and readers add them up. */
 static struct counts_pool *
 slot_of(struct counts *counts, const uint8_t uuid[16])
 {

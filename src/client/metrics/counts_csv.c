@@ -27,7 +27,7 @@ field_write(FILE *out, const char *text)
 	fputs(quoted ? "\"," : ",", out);
 }
 
-/* Only integers, because the program's locale may have a decimal comma. */
+/* The rows have only integers, because the program's locale may have a decimal comma. */
 static void
 rows_write(FILE *out, const struct counts *counts)
 {
@@ -62,8 +62,8 @@ open_plain(const char *path, int flags)
 			    O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | flags, 0666);
 }
 
-/* JOBID-PID.csv. Processes of one job on two nodes can have the same pid; the second adds its host.
- */
+/* Create JOBID-PID.csv. Processes of one job on two nodes can have the same pid, so the second adds
+ * its host to the name. */
 static int
 file_create(const struct counts *counts, const char *dir, char *path, size_t path_len)
 {

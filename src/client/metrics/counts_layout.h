@@ -16,7 +16,7 @@
 
 enum {
 	COUNTS_POOL_MAX = 16, /* further pools are counted together in one more slot */
-	COUNTS_KEEP_S = 3600, /* a retained file, after its process has ended */
+	COUNTS_KEEP_S = 3600, /* how long a retained file stays after its process has ended */
 };
 enum counts_flag { COUNTS_RETAINED = 1, COUNTS_REGISTERED = 2 };
 enum counts_slot { COUNTS_SLOT_FREE, COUNTS_SLOT_TAKEN, COUNTS_SLOT_NAMED };
@@ -38,7 +38,7 @@ struct counts {
 
 /* --- counts_file.c --- */
 
-/* A copy of one file. Its texts end, and have no control characters. */
+/* A copy of one file. Its strings are terminated, and have no control characters. */
 struct counts_found {
 	struct counts counts;
 	const char *path;
@@ -49,8 +49,10 @@ struct counts_found {
 /* Calls fn for each valid file that this user can read. Stops at the first result other than 0. */
 int counts_each(int (*fn)(const struct counts_found *found, void *arg), void *arg);
 
-/* Returns the new file, mapped and filled from head; NULL with errno set. */
+/* The size of the path that counts_create() returns. */
 enum { COUNTS_PATH_LEN = 80 };
+/* Returns the new file, mapped and filled from head. After an error it returns NULL, with errno
+ * set. */
 struct counts *counts_create(const struct counts *head, char path[COUNTS_PATH_LEN]);
 
 /* --- counts_csv.c --- */

@@ -1,4 +1,7 @@
-/* See caller.h. */
+/*
+ * The caller that a request names, such as a batch job or another user, so that the targets charge
+ * it (caller.h).
+ */
 #include "client/object/caller.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* Charging requests to a batch job or, for root only, to another user. */
+/*
+ * Naming the caller on whose behalf a request is sent: a batch job or, for root only, another user.
+ * The targets charge the request to that caller. The header also has the counters of this process's
+ * waits. A job without "batch" is a coroutine (client/lib/for_dfs.h).
+ */
 #ifndef CLIENT_OBJECT_CALLER_H
 #define CLIENT_OBJECT_CALLER_H
 
@@ -18,7 +22,7 @@ void dc_caller_job_default(const char *job);
  * outlive the job. Returns the former one. */
 const struct obj_caller *dc_caller_bind(const struct obj_caller *caller);
 
-/* Any thread may change it while requests are being repeated. */
+/* How urgent a caller's requests are. Any thread may change it while they are being repeated. */
 struct dc_urgency {
 	_Atomic enum caller_urgency level;
 	_Atomic uint64_t until_ns; /* monotonic */
@@ -26,14 +30,14 @@ struct dc_urgency {
 /* Like dc_caller_bind(), for the urgency of that caller's requests. */
 const struct dc_urgency *dc_urgency_bind(const struct dc_urgency *urgency);
 
-/* A job that works for another process of its node. Its requests about directories recall no
- * delegation of that process's session. */
+/* A deputy is a job that works for another process of its node. Its requests about directories
+ * recall no delegation of that process's session. */
 struct dc_deputy {
 	uint64_t holder; /* the session, or 0 */
 };
 /* Run fn as such a job. */
 int dc_deputy_run(struct dc_deputy *deputy, int (*fn)(void *arg), void *arg);
-/* Returns that of the running job, or NULL. */
+/* Returns the deputy of the running job, or NULL. */
 struct dc_deputy *dc_deputy(void);
 
 /* Return a counter that grows while calls of this process wait for absent servers, but not while

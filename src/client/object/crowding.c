@@ -1,10 +1,14 @@
-/* See client/lib/placement.h. */
+/*
+ * What libdfs needs to choose the id of a new file: how the container places objects, and whether
+ * an array would lie on targets that are much fuller than the rest (client/lib/placement.h).
+ */
 #include "client/lib/placement.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/fills.h"
 #include "proto/feature.h"
 
-/* The size of a new file is not known. Each of these chunks counts half as much as the last. */
+/* How many chunks of a new file are considered, since its size is not known. Each counts half as
+ * much as the one before it. */
 enum { FIRST_CHUNKS = 4 };
 
 struct dc_placement

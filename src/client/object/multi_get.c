@@ -1,6 +1,7 @@
 /*
- * The requests of multi_get.h. They only save fetches, so they do not wait for a target or follow
- * a new pool map. An object that is alone on its target is left to a fetch too.
+ * Reading the same dkey of many objects with one request for each target (multi_get.h). The
+ * requests only save ordinary fetches, so they do not wait for a target or follow a new pool map.
+ * An object that is alone on its target is left to a fetch too.
  */
 #include "client/object/multi_get.h"
 
@@ -27,7 +28,7 @@ struct source {
 	struct obj_target target;
 	uint32_t shard, map_ver;
 	uint32_t first; /* the first object with that target */
-	bool shared;    /* of that first one: it is not the only one */
+	bool shared;    /* set in that first one if others have the same target */
 };
 
 struct multi_call {
@@ -123,8 +124,9 @@ multi_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	return rd.err;
 }
 
-/* The target verifies the stored checksums, and a CRC-32C guards the way from there. Data whose
- * container asks for a stronger checksum takes a fetch, which brings that along. */
+/* How much of the second array to ask for. The target verifies the stored checksums, and a CRC-32C
+ * guards the way from there. If the container asks for a stronger checksum, the data is left to a
+ * fetch, which brings that along. */
 static uint32_t
 second_len(const struct multi_call *c)
 {

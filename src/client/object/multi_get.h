@@ -9,8 +9,8 @@ struct dc_multi_get {
 	uint32_t nr;
 	daos_key_t dkey, akeys[2]; /* two arrays of bytes */
 	uint32_t lens[2];          /* the most to read of each; the second may be 0 */
-	/* It gets the arrays of object i up to their first holes, and must not wait. The second
-	 * array is empty if it was left out. */
+	/* Called with the two arrays of object i, each up to its first hole. It must not wait. The
+	 * second array is empty if it was left out. */
 	void (*fn)(uint32_t i, const d_iov_t arrays[2], void *arg);
 	void *arg;
 };

@@ -1,4 +1,7 @@
-/* Classes that are too wide for the pool, on a system that narrows them (NARROW_CLASSES_ATTR). */
+/*
+ * Replacing an object class that is too wide for the pool by the nearest one that fits. The system
+ * attribute NARROW_CLASSES_ATTR turns that on.
+ */
 #include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -15,7 +18,8 @@ pool_holds(const struct cont *cont, const struct pool_map *map, daos_oclass_id_t
 	return oclass_shape(map, cid, cont->place_flags, &shape) == 0;
 }
 
-/* It tolerates as many failures if the pool allows that, and has as many groups or all that fit. */
+/* Choose a class that fits the pool in place of cid. It tolerates as many failures if the pool
+ * allows that, and has as many groups or all that fit. */
 static daos_oclass_id_t
 class_narrowed(const struct cont *cont, const struct pool_map *map, daos_oclass_id_t cid)
 {
@@ -40,7 +44,8 @@ class_narrowed(const struct cont *cont, const struct pool_map *map, daos_oclass_
 	return pool_holds(cont, map, other) ? other : other | MAX_NUM_GROUPS;
 }
 
-/* Each process tells of the first few classes once. */
+/* Should the user be told that this class is narrowed? Each process tells of the first few classes
+ * once. */
 static bool
 is_first_narrowing(daos_oclass_id_t cid)
 {

@@ -63,7 +63,7 @@ alias_mark(void)
 	    .iov_buf = (void *)magic, .iov_buf_len = MAGIC_BYTES, .iov_len = MAGIC_BYTES};
 }
 
-/* NULL: the key is no alias. */
+/* Return the tail of an alias, which begins with the magic, or NULL if the key is no alias. */
 static const uint8_t *
 tail_of(const uint8_t *key, size_t len, size_t alias_len)
 {
@@ -102,8 +102,8 @@ tail_make(const void *key, size_t len, uint8_t ret_tail[TAIL_BYTES])
 
 /* --- the stored key --- */
 
-/* Write or read a part of it, outside any transaction. -DER_NONEXIST: none of that part is there.
- */
+/* Write or read a part of the stored key, outside any transaction. Returns -DER_NONEXIST if none of
+ * that part is there. */
 static int co_fn
 stored_rw(struct op *op, const struct obj *owner, const uint8_t *tail, bool write, uint64_t off,
 	  void *buf, uint64_t len)
@@ -138,7 +138,8 @@ stored_rw(struct op *op, const struct obj *owner, const uint8_t *tail, bool writ
 	return rc == 0 && iod.iod_size == 0 ? -DER_NONEXIST : rc;
 }
 
-/* The pieces are written in order, so a key whose last byte is there is complete. */
+/* Store a long key, unless it is there. The pieces are written in order, so a key whose last byte
+ * is there is complete. */
 static int co_fn
 key_store(const struct aliases *a, const daos_key_t *key, const uint8_t *tail)
 {
@@ -388,7 +389,8 @@ listed_expand(struct listing *l, d_sg_list_t *sgl, uint32_t nr)
 	return rc;
 }
 
-/* An anchor cannot step back. If the full keys do not fit, this asks again for fewer of them. */
+/* List keys, and replace the aliases by the full keys. If those do not fit, it lists again from the
+ * start for fewer keys, because an anchor cannot step back. */
 static int co_fn
 listing_run(struct listing *l, uint32_t *nr, d_sg_list_t *sgl, daos_anchor_t *anchor)
 {

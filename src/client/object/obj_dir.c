@@ -1,4 +1,7 @@
-/* The objects of directories: see client/lib/directory.h. */
+/*
+ * The calls about the objects of directories that libdaos exports for libdfs: their layouts and
+ * extensions (client/lib/directory.h).
+ */
 #define LOG_FACILITY "object"
 
 #include "client/lib/directory.h"
@@ -43,7 +46,7 @@ dc_dir_advice(daos_handle_t oh)
 
 /* --- extensions --- */
 
-/* The most shards that one target has of the object. */
+/* Find the largest number of the object's shards that any one target has. */
 static int
 most_shards(const struct cont *cont, const struct pool_map *map, daos_obj_id_t oid,
 	    uint32_t *ret_nr)
@@ -70,7 +73,8 @@ most_shards(const struct cont *cont, const struct pool_map *map, daos_obj_id_t o
 	return rc;
 }
 
-/* Placement may give a target two shards, so a narrower object can spread the names better. */
+/* Choose the number of groups of a directory's extension. Placement may give a target two shards,
+ * so a narrower object can spread the names better than the widest. */
 static int
 extension_choose(const struct cont *cont, const struct pool_map *map, daos_obj_id_t dir,
 		 daos_obj_id_t *ret_extension)

@@ -76,7 +76,8 @@ obj_executed_ask(const struct obj_rpc *r, const struct op_ident *ident, const st
 	return ask(r, ident, EXECUTED_ASK, map, target);
 }
 
-/* The monotonic clock stands still while a machine is suspended. */
+/* Is the request so old that a rebuild may not have passed its id on? It looks at the real time
+ * too, because the monotonic clock stands still while a machine is suspended. */
 static bool
 is_old(const struct obj_rpc *r, const struct op_ident *ident, const struct obj_sent *sent)
 {
@@ -86,7 +87,8 @@ is_old(const struct obj_rpc *r, const struct op_ident *ident, const struct obj_s
 	       env_real_ns(xs_env(xs)) > sent->first_real_ns + OLD_NS;
 }
 
-/* A layout that cannot be computed counts as another one. */
+/* Does the request's group have other members now than then? A layout that cannot be computed
+ * counts as different. */
 static bool
 group_has_moved(const struct obj_rpc *r, struct obj_layout *then, struct obj_layout *now)
 {
@@ -104,7 +106,7 @@ group_has_moved(const struct obj_rpc *r, struct obj_layout *then, struct obj_lay
 	return false;
 }
 
-/* False: the map has no such target that serves. */
+/* Find a target in the map. Returns false unless it is there and serves requests. */
 static bool
 serving_find(const struct pool_map *map, const struct obj_target *who, struct map_target *ret_t)
 {
@@ -117,9 +119,13 @@ serving_find(const struct pool_map *map, const struct obj_target *who, struct ma
 }
 
 /*
- * More members record a change than the class may lose, so "no" from as many as it needs for its
- * data is the answer. A member that was down and has left the layout has never resynced, and its
- * "no" counts only if all members say so, and none can have got new storage after the move.
+ * Ask the former members whether they have executed the change, and set sent->executed. Returns
+ * -DER_UNREACH if their answers do not decide that.
+ *
+ * More members record a change than the class may lose, so "no" from as many members as the class
+ * needs for its data is a final answer. A member that was down and has left the layout has never
+ * resynced. Its "no" counts only if all members say so, and none can have got new storage after the
+ * move.
  */
 static int co_fn
 former_members_ask(struct obj_rpc *r, const struct op_ident *ident, struct obj_sent *sent,

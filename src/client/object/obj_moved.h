@@ -1,4 +1,7 @@
-/* A change that is repeated after its group has moved: see obj_moved.c. */
+/*
+ * Keeping a change from being executed twice when it is repeated after its group has moved to other
+ * targets. obj_moved.c has the protocol.
+ */
 #ifndef CLIENT_OBJ_MOVED_H
 #define CLIENT_OBJ_MOVED_H
 
@@ -7,10 +10,11 @@
 
 /* What is known of the earlier attempts of a change. Zero at first. */
 struct obj_sent {
-	struct obj_layout *layout; /* of the last one, counted; NULL: there was none */
-	uint32_t first_ver;        /* the map version of the first */
+	/* The layout of the last attempt, with a reference; NULL: none. */
+	struct obj_layout *layout;
+	uint32_t first_ver; /* the map version of the first attempt */
 	uint64_t first_real_ns;
-	bool executed; /* a former member has said so */
+	bool executed; /* a former member has said that it executed the change */
 };
 
 /*

@@ -1,4 +1,7 @@
-/* Positions in a listing: see obj_position.h. */
+/*
+ * Converting between the dkeys of an object, their positions in its listing, and anchors
+ * (obj_position.h).
+ */
 #include "client/object/obj_position.h"
 
 #include <string.h>

@@ -30,7 +30,9 @@ struct rw_args {
 	bool change;
 	const daos_iod_t *seen;
 	const void *seen_bytes;
-	bool sent; /* the buffers had room for the sizes that the caller named */
+	/* The buffers were large enough for the sizes that the caller named, so a request was
+	 * sent. */
+	bool sent;
 };
 
 int
@@ -100,7 +102,7 @@ args_check(struct op *op, const struct obj *obj, const struct rw_args *args)
 	return rc;
 }
 
-/* The memory of one akey: its size, and its pieces appended to vec. */
+/* Append the pieces of memory of akey i to `vec`, and give their total size. */
 static int
 iod_memory(const struct rw_args *args, uint32_t i, struct sgl_vec *vec, uint64_t *ret_bytes)
 {
@@ -196,27 +198,29 @@ fetch_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 
 enum { PART_BYTES = OBJ_IO_BYTES_MAX / 2, PART_RECX_MAX = INLINE_RECX_MAX };
 
-/* One akey of a large call on its way through its records. */
+/* The state of a large call while it goes through the records of one akey. */
 struct large {
 	struct op *op;
 	struct obj *obj;
 	const struct rw_args *args;
-	struct obj_io io; /* template: all but iods, sizes and memory */
+	/* A template for each request, which sets the iods, the sizes and the memory. */
+	struct obj_io io;
 	daos_iod_t *iod;
 	const struct iovec *iov;
 	uint32_t iov_nr;
-	uint64_t off;  /* of this akey's memory in iov */
-	uint64_t room; /* its size */
-	uint64_t done; /* bytes of it that are behind us */
-	uint64_t end;  /* behind the last byte that had data */
-	uint64_t size; /* record size found */
+	uint64_t off;  /* where this akey's memory begins in iov */
+	uint64_t room; /* the size of that memory */
+	uint64_t done; /* how many bytes of it the earlier requests have covered */
+	uint64_t end;  /* the offset behind the last byte that had data */
+	uint64_t size; /* the record size that the replies have named */
 	/* The extents that exist, if the caller wants a map. */
 	daos_recx_t *found;
 	uint32_t found_nr;
-	bool found_lost; /* for lack of memory */
+	bool found_lost; /* some are missing from it, for lack of memory */
 };
 
-/* An extent that two parts share becomes one again. */
+/* Add the extents of a reply to l->found. An extent that two requests have shared becomes one
+ * again. */
 static void
 large_note_found(struct large *l, const daos_recx_t *recxs, uint32_t nr)
 {
@@ -254,7 +258,7 @@ large_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 		large_note_found(l, rep->recxs, rep->recx_nr[0]);
 }
 
-/* One request, with the next bytes of the akey's memory. */
+/* Send one request, with the next bytes of the akey's memory. */
 static int co_fn
 large_send(struct large *l, daos_iod_t *iod, uint64_t bytes)
 {
@@ -310,14 +314,15 @@ part_take(const daos_iod_t *iod, struct recx_pos *pos, uint64_t most, daos_iod_t
 	return taken;
 }
 
-/* Nothing but the record size was asked for, and it is known. */
+/* Is the work done because only the record size was asked for, and that is known? */
 static bool
 large_knows(const struct large *l)
 {
 	return l->io.size_only && !l->io.want_recx && l->size != 0;
 }
 
-/* The parts of a fetch shrink while their holes are too many for a reply, and then grow again. */
+/* Update or fetch one akey in parts. The parts of a fetch shrink while their holes are too many for
+ * a reply, and then grow again. */
 static int co_fn
 large_iod(struct large *l)
 {
@@ -354,9 +359,9 @@ large_iod(struct large *l)
 }
 
 /*
- * The record sizes that a fetch names are guesses, and the place of each part in memory depends on
- * them: ask for the true ones before any data come. -DER_REC2BIG, with all sizes set, when an akey
- * has not room enough.
+ * Ask for the true record sizes before any data are fetched. Those that a fetch names are guesses,
+ * and the place of each part in memory depends on them. Returns -DER_REC2BIG, with all sizes set,
+ * if the buffer of an akey is too small.
  */
 static int co_fn
 large_find_sizes(const struct large *whole)
@@ -385,8 +390,9 @@ large_find_sizes(const struct large *whole)
 }
 
 /*
- * A call of more bytes, extents or holes than one request may carry, as several. An update is then
- * no longer one atomic change, so it is refused if it has conditions or single values.
+ * Carry out a call as several requests, because it has more bytes, extents or holes than one may
+ * carry. An update is then no longer one atomic change, so it is refused if it has conditions or
+ * single values.
  */
 static int co_fn
 rw_large(struct op *op, struct obj *obj, const struct rw_args *args, const struct obj_io *io)
@@ -444,7 +450,7 @@ has_empty_extents(const struct obj_io *io)
 	return false;
 }
 
-/* One request where that is enough. */
+/* Carry out a call with one request if that is enough, and otherwise with several. */
 static int co_fn
 rw_io_run(struct op *op, struct obj *obj, const struct rw_args *args, struct obj_io *io,
 	  uint64_t bytes)
@@ -513,8 +519,8 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 /* --- records that are larger than the caller guessed --- */
 
 /*
- * Cut the extents of an array to the records that its buffer holds. recxs has room for all of them
- * and one more. -DER_REC2BIG unless the rest is a hole.
+ * Cut the extents of an array to the fit_nr records that its buffer holds. `recxs` needs space for
+ * all its extents and one more. Returns -DER_REC2BIG unless the rest is a hole.
  */
 static int co_fn
 iod_clip(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *iod, uint64_t fit_nr,
@@ -542,7 +548,8 @@ iod_clip(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *iod, uint
 	return rc == 0 && has ? -DER_REC2BIG : rc;
 }
 
-/* Fetch again, now that the record sizes are known. A hole at the end needs no room. */
+/* Fetch again, now that the record sizes are known. A hole at the end needs no space in the
+ * buffer. */
 static int co_fn
 fetch_clipped(struct op *op, struct obj *obj, const struct rw_args *args)
 {

@@ -1,4 +1,7 @@
-/* Receipts: see receipt.h. */
+/*
+ * Keeping the receipt of a job: a record of its updates from which another process can learn, after
+ * this one has died, whether they were executed (receipt.h).
+ */
 #include "client/object/receipt.h"
 
 #include <string.h>
@@ -13,7 +16,9 @@
 
 #define REMEMBERED_NS 300000000000ull /* targets keep a silent client's request ids for longer */
 
-/* Delayed changes are not the job's own. Whoever wants their file fences the holder's session. */
+/* Return the receipt of the running job, or NULL. Requests that store delayed changes get none,
+ * because those are not the job's own. Whoever wants their file fences the holder's session
+ * instead. */
 static struct dc_receipt *
 receipt_running(void)
 {
@@ -86,7 +91,7 @@ receipt_tracking(const struct obj_rpc *r)
 	return receipt != NULL && receipt->tracking && updates ? receipt : NULL;
 }
 
-/* With ident NULL, a free one. */
+/* Find the entry of a request in a receipt, or a free entry if ident is NULL. */
 static struct receipt_update *
 update_find(struct dc_receipt *receipt, const struct op_ident *ident)
 {
@@ -138,7 +143,9 @@ receipt_answered(const struct obj_rpc *r, const struct op_ident *ident, int stat
 
 /* --- the outcome --- */
 
-/* One yes is proof. A no counts only from all members that could have got the update. */
+/* Ask the members of a group whether they have executed an update. Returns 0 if so, -DER_NONEXIST
+ * if surely not, and otherwise -DER_TX_UNCERTAIN. One yes is proof. A no counts only if it comes
+ * from all members that could have got the update. */
 static int co_fn
 members_ask(struct op *op, struct obj *obj, struct obj_layout *layout,
 	    const struct receipt_update *u)

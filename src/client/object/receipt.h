@@ -1,7 +1,8 @@
 /*
- * Receipts: what a job has sent, in memory that outlives its process. Another process fences the
- * receipt's session, and can then learn whether the job's updates were executed. A receipt is
- * valid at every instruction. It is part of dfuse's state (posix/fuse/takeover/state.h).
+ * A receipt records what a job has sent, in memory that outlives its process. Another process
+ * fences the receipt's session, so that nothing more is executed, and can then learn whether the
+ * job's updates were. A receipt is consistent wherever the process dies. It is part of dfuse's
+ * state (posix/fuse/takeover/state.h).
  */
 #ifndef CLIENT_OBJECT_RECEIPT_H
 #define CLIENT_OBJECT_RECEIPT_H
@@ -13,15 +14,17 @@
 enum { RECEIPT_UPDATE_MAX = 4 };
 
 struct dc_receipt {
-	_Atomic uint64_t session; /* of all its changes; 0: it has sent none */
-	_Atomic bool unfenced;    /* a change went without that session */
+	_Atomic uint64_t session; /* the session of all its changes; 0: it has sent none */
+	/* A change was sent without that session, so a fence does not stop it. */
+	_Atomic bool unfenced;
 	/* The rest is about the updates that it has sent under dc_receipt_track(). */
 	_Atomic bool tracking;
-	_Atomic bool executed; /* one has succeeded */
+	_Atomic bool executed; /* one of them has succeeded */
 	_Atomic bool overflowed;
 	_Atomic bool partial;
 	struct receipt_update {
-		_Atomic uint64_t seq; /* set last; 0: free, or answered */
+		/* Set last; 0: the slot is free, or the update was answered. */
+		_Atomic uint64_t seq;
 		uint64_t client[2], sent_real_ns;
 		daos_obj_id_t oid;
 		uint32_t group, map_ver;

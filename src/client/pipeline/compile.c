@@ -39,7 +39,7 @@ static const char *const type_names[FILTER_TYPE_NR] = {
     "INTEGER8",  "REAL4",     "REAL8",     "BINARY",    "STRING",   "CSTRING",
 };
 
-/* The length of a name may include its final zero. */
+/* Does `iov` hold the prefix followed by the name? Its length may include the final zero. */
 static bool
 is_named(const d_iov_t *iov, const char *prefix, const char *name)
 {
@@ -51,7 +51,7 @@ is_named(const d_iov_t *iov, const char *prefix, const char *name)
 	       memcmp(iov->iov_buf, prefix, prefix_len) == 0;
 }
 
-/* nr: it is none of them. */
+/* Return the index of the name that `iov` holds, or nr if it is none of them. */
 static int
 name_find(const d_iov_t *iov, const char *prefix, const char *const *names, int nr)
 {
@@ -169,7 +169,7 @@ filter_encode(const struct compiler *k, const daos_filter_t *filter, bool aggreg
 	return 0;
 }
 
-/* A filter without parts has no tree. */
+/* Check the filters, and count their trees. A filter without parts has no tree. */
 static int
 trees_count(daos_filter_t *const *filters, uint32_t nr, const char *type, uint32_t *ret_nr)
 {

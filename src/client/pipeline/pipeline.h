@@ -1,4 +1,4 @@
-/* Private to client/pipeline. */
+/* The compiled form of a pipeline, which only this folder uses (README.md). */
 #ifndef CLIENT_PIPELINE_H
 #define CLIENT_PIPELINE_H
 

@@ -44,7 +44,7 @@ struct run {
 	daos_anchor_t anchor;
 	bool group_ended;
 	bool want_set;
-	struct obj_groups set; /* prefix 0: not known */
+	struct obj_groups set; /* the groups in use; unknown while its prefix is 0 */
 	uint32_t row_nr, row_max;
 	uint64_t scanned_nr;
 	struct filter_totals totals;
@@ -61,7 +61,8 @@ sgl_empty(d_sg_list_t *sgl)
 		sgl->sg_nr_out = 0;
 }
 
-/* As in DAOS, a value is never split: one that does not fit begins the next buffer. */
+/* Append a value to the caller's list. As in DAOS, a value is never split: one that does not fit
+ * begins the next buffer. */
 static int
 sgl_append(d_sg_list_t *sgl, const void *bytes, size_t len)
 {
@@ -185,7 +186,8 @@ group_next(struct run *r, uint32_t end)
 	return 0;
 }
 
-/* -DER_NOSYS: the client has to do it. */
+/* Send one request to the anchor's group. Returns -DER_NOSYS if the client has to evaluate the
+ * filters itself. */
 static int co_fn
 remote_step(struct run *r)
 {
@@ -412,7 +414,8 @@ run_prepare(struct run *r)
 	return alias_iods(&r->aliases, &r->iods, r->iod_nr);
 }
 
-/* The statistics are those of all calls since the anchor was at its start. */
+/* Give the results to the caller. The statistics are those of all calls since the anchor was at its
+ * start. */
 static void
 run_finish(struct run *r)
 {

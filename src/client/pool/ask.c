@@ -1,4 +1,4 @@
-/* See ask.h. */
+/* Sending a blocking request to the management service with a pool handle (ask.h). */
 #include "client/pool/ask.h"
 
 #include "client/event/event.h"

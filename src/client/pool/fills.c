@@ -1,4 +1,7 @@
-/* See fills.h. A pool gets its table only when a target has reached FILL_LOW. */
+/*
+ * The client's table of how full a pool's targets are (fills.h). A pool gets the table only when a
+ * target has reached FILL_LOW.
+ */
 #include "client/pool/fills.h"
 
 #include <stdlib.h>
@@ -15,7 +18,8 @@ struct pool_fills {
 	uint8_t of_target[];
 };
 
-/* The table starts again after an extension. NULL: there is no memory. */
+/* Return the pool's table, or NULL if memory runs out. It starts empty again after the pool was
+ * extended. */
 static struct pool_fills *
 table_get_locked(struct pool *pool)
 {

@@ -14,9 +14,9 @@
 void pool_fill_note(struct pool *pool, uint32_t target_id, uint32_t fill);
 /* Replace all figures. msg may be NULL. */
 void pool_fills_take(struct pool *pool, const Mgmt__Fills *msg);
-/* Has any target a fill_excess()? */
+/* Is any target much fuller than the mean, by fill_excess()? */
 bool pool_fills_differ(struct pool *pool);
-/* Return the sum of the squares of fill_excess(). */
+/* Rate how overfull these members are: return the sum of the squares of their fill_excess(). */
 uint32_t pool_fills_excess(struct pool *pool, const struct place_shard *members, uint32_t nr);
 
 #endif

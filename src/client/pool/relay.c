@@ -22,7 +22,8 @@
 
 enum { CALL_MS = 1000, CHOICE_NR = 8 };
 
-/* The first of a few random choices that serves, so a failure moves only the nodes that had it. */
+/* Choose the engine of this node: the first of a few pseudo-random choices that serves. So a
+ * failure moves only the nodes that had chosen that engine. */
 static const struct map_rank *
 engine_choose(struct ctx *ctx, const struct pool *pool, const struct pool_map *map)
 {
@@ -40,7 +41,8 @@ engine_choose(struct ctx *ctx, const struct pool *pool, const struct pool_map *m
 	return NULL;
 }
 
-/* Half of the time is left for asking the service itself. */
+/* Send a request to the node's engine. If the deadline is near, half of the time is left for asking
+ * the service itself. */
 static int co_fn
 engine_call(struct op *op, struct pool *pool, uint64_t deadline_ns, struct rpc_call *call)
 {

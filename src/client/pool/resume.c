@@ -27,7 +27,8 @@ ms_request_send(struct op *op, const struct ms_request *r)
 				r->deadline_ns != 0 ? r->deadline_ns : op->deadline_ns);
 }
 
-/* The lease may have expired because the agent is down. It is waited for like a server. */
+/* Get a credential from the agent. The lease may have expired because the agent is down, so it
+ * waits for the agent as for a server. */
 static int co_fn
 credential_await(struct op *op, uint64_t deadline_ns, Mgmt__Credential **ret_cred)
 {

@@ -1,4 +1,7 @@
-/* The requests behind quota.h and room.h. */
+/*
+ * The requests to the management service about usage, quotas, projects and open handles (quota.h,
+ * room.h).
+ */
 #include "client/quota/quota.h"
 
 #include <stdio.h>
@@ -93,8 +96,9 @@ struct naming {
 	char name[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
 };
 
-/* The name is the one that the agent puts into credentials. Subordinate ids share one, because each
- * user has enough of them to use up the numbers of projects. */
+/* Find the name under which a user is charged, which is the one that the agent puts into
+ * credentials. Subordinate ids share one name, because each user has enough of them to use up the
+ * numbers of projects. */
 static int
 name_find(void *arg)
 {
@@ -122,7 +126,8 @@ dc_user_name(uid_t uid, char **ret_name)
 	return rc != 0 || (*ret_name = mem_strdup(n.name)) != NULL ? rc : -DER_NOMEM;
 }
 
-/* The service may give the number of a user without files to another user. */
+/* Forget the cached projects of users when their lease has ended. The service may give the number
+ * of a user without files to another user. */
 static void
 users_expire(struct cont *cont)
 {
@@ -170,7 +175,8 @@ dc_cont_exceed(daos_handle_t coh, uint32_t excess)
 		cont->excess = (uint8_t)excess;
 }
 
-/* The rows of project directories come before those of users. paths has one for each project. */
+/* Handle one row of the usage. The rows of project directories come first, and fill `paths`, which
+ * has an entry for each project. For a user's row it calls fn with each project. */
 static int
 row_visit(const Quota__Usage *u, char **paths, dc_user_fn *fn, void *arg)
 {

@@ -1,4 +1,7 @@
-/* What a pool and the quotas leave in a container: exported by libdaos for libdfs. */
+/*
+ * How much space a pool and the quotas leave to a container, and the projects for which quotas
+ * count (server/quota/README.md). libdaos exports these calls for libdfs.
+ */
 #ifndef CLIENT_QUOTA_ROOM_H
 #define CLIENT_QUOTA_ROOM_H
 
@@ -9,7 +12,8 @@
 #include <daos_pool.h>
 
 struct dc_room {
-	/* Of the quota that leaves least. limit 0: there is none. */
+	/* For bytes and for files: the quota that leaves least. A limit of 0 means that there is
+	 * none. */
 	struct dc_quota {
 		uint64_t limit, left;
 	} bytes, files;
@@ -17,7 +21,8 @@ struct dc_room {
 	bool has_file_nr;
 };
 
-/* As daos_pool_query(), but the figures are up to a second old, and the size lacks space_rb. */
+/* As daos_pool_query(), but the figures are up to a second old, and the size leaves out the space
+ * that is kept for rebuilds (space_rb). */
 __attribute__((visibility("default"))) int dc_pool_space(daos_handle_t poh,
 							 struct daos_pool_space *ret_space);
 /* As daos_pool_query(). It also gives the bytes of each tier that are kept for a rebuild. */
@@ -45,7 +50,7 @@ int dc_user_name(uid_t uid, char **ret_name);
  * for the user's own project, and otherwise that of a project directory. */
 typedef int dc_user_fn(uint32_t project, const char *user, const char *path, void *arg);
 int dc_cont_users_each(daos_handle_t coh, dc_user_fn *fn, void *arg);
-/* Let a project that the service has no record of count for a user. */
+/* Make a project count for a user, if the service has no record of it. */
 int dc_cont_user_add(daos_handle_t coh, uint32_t project, const char *user, const char *path);
 #pragma GCC visibility pop
 

@@ -1,4 +1,7 @@
-/* The punch of a short array: see client/lib/short_punch.h and server/object/wide/short.c. */
+/*
+ * Punching a short array, which has one chunk of at most 1 MiB, within a transaction. See
+ * client/lib/short_punch.h and server/object/wide/short.c.
+ */
 #define LOG_FACILITY "tx"
 
 #include "client/event/event.h"
@@ -33,7 +36,8 @@ is_possible(struct obj *obj)
 	       home_is_complete(obj);
 }
 
-/* The home group knows whether others were used. */
+/* Ask for the size of an array. Returns -DER_OVERFLOW if it has used more than its first chunk. The
+ * home group knows whether other groups were used. */
 static int co_fn
 size_ask(struct op *op, struct obj *obj, daos_size_t *ret_size)
 {
@@ -51,7 +55,7 @@ size_ask(struct op *op, struct obj *obj, daos_size_t *ret_size)
 										 : 0;
 }
 
-/* A mask, or 0 for all. */
+/* Return a mask of the members that store a part of an array of this size, or 0 for all. */
 static uint32_t
 members_storing(const struct obj *obj, daos_size_t size)
 {

@@ -1,5 +1,6 @@
 /*
- * The commit of a window is that of a transaction whose changes only name staged data.
+ * Committing a window: a series of pieces of a write that the targets have staged (window.h). The
+ * commit is that of a transaction whose changes only name the staged data.
  *
  * The leader of the last piece coordinates. Where a write begins with an overwrite, that piece is
  * the likeliest to be staged, and a coordinator needs a part of its own.
@@ -19,7 +20,8 @@ struct window_call {
 	daos_key_t dkey; /* of the last piece */
 	struct codec_wr list;
 	struct iovec list_iov;
-	uint32_t proof_map_ver; /* not 0: the list has proofs that hold only under this map */
+	/* If it is not 0, the list has proofs that hold only under the map of this version. */
+	uint32_t proof_map_ver;
 	bool is_sent;
 };
 
@@ -119,7 +121,7 @@ window_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	return rc;
 }
 
-/* The group of each piece takes part. */
+/* Is the group of any piece lost? All of them take part in the commit. */
 static bool
 window_lost_too(struct obj_rpc *r, const struct pool_gone *gone)
 {

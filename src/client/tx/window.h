@@ -1,4 +1,8 @@
-/* Committing the staged pieces of a write (server/object/window/README.md). */
+/*
+ * Committing the pieces of a large write in order. The pieces are sent in parallel and staged: the
+ * targets keep them without showing them. A window is a series of them that one commit makes
+ * visible (server/object/window/README.md).
+ */
 #ifndef CLIENT_TX_WINDOW_H
 #define CLIENT_TX_WINDOW_H
 
@@ -15,7 +19,8 @@ struct window_piece {
 	uint64_t name; /* as in struct obj_io */
 };
 
-/* Its pieces have at most so many extents together, so that it fits into a message. */
+/* The most extents that the pieces of a window have together, so that the commit fits into a
+ * message. */
 enum { WINDOW_RECX_MAX = 1024 };
 
 struct window {
@@ -25,7 +30,7 @@ struct window {
 	uint64_t uncut_since;  /* as in struct obj_rw */
 	uint32_t nr;
 	struct window_piece pieces[WINDOW_PIECES_MAX]; /* in the order of the array */
-	uint64_t epoch;                                /* after a commit; never too low */
+	uint64_t epoch;                                /* that of the commit, or a later one */
 	uint64_t doubt_epoch;                          /* as in struct obj_rpc */
 };
 

@@ -1,4 +1,4 @@
-/* The requests behind undelete.h. */
+/* The requests to the management service that list, undelete and purge destroyed containers. */
 #include "client/undelete/undelete.h"
 
 #include "client/pool/ask.h"

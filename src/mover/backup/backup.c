@@ -1,4 +1,7 @@
-/* daos filesystem backup: the options, the two sides, and the result. */
+/*
+ * daos filesystem backup: checking the options, opening the source and the destination, and making
+ * the result. run.c has the steps of a run.
+ */
 #include "mover/backup/backup.h"
 
 #include <errno.h>
@@ -104,8 +107,8 @@ top_open(struct backup *b)
 	return rc;
 }
 
-/* The outer backup would remove the new one, because its source has no such directory. It
- * spares other mounts. */
+/* Refuse a destination inside another backup. The outer backup would remove the new one, because
+ * its source has no such directory. Another mount inside it is safe, because it spares those. */
 static int
 nesting_refuse(struct backup *b)
 {
@@ -175,7 +178,7 @@ destination_open(struct backup *b)
 	return ui_fail_errno(b->ui, rc, "cannot back up to %s", b->dst.text);
 }
 
-/* --- whose the destination is --- */
+/* --- checking that the destination belongs to this backup --- */
 
 static struct backup_state
 state_new(const struct backup *b)
@@ -208,7 +211,8 @@ refuse_other_source(struct backup *b)
 	return rc;
 }
 
-/* A directory of somebody else must not even get a state if the first run would be refused. */
+/* Check that the first run would be allowed to remove what it has to. If it would be refused, a
+ * directory with other people's files must not even get a state file. */
 static int
 takeover_allow(struct backup *b)
 {
@@ -220,8 +224,9 @@ takeover_allow(struct backup *b)
 	return rc;
 }
 
-/* Nothing tells which of its differences from the backup a loss has caused, so the backup stays as
- * it is until the source has all that it holds. */
+/* Stop the backup if the source has lost data since the last run. Nothing tells which differences
+ * between source and backup the loss has caused. So the backup stays as it is until the source
+ * again has all that the backup holds, or --accept-loss is given. */
 static int
 loss_guard(struct backup *b)
 {
@@ -251,8 +256,9 @@ loss_guard(struct backup *b)
 	return rc;
 }
 
-/* The modes in a backup do not replace the source's ACL, or the directories above the source. So
- * its top shuts others out until its owner opens it. */
+/* Take the rights of the group and of others off the top directory of a new backup. The modes in a
+ * backup do not protect it as the source's ACL and the directories above the source do. The owner
+ * may open the top up later, and runs then keep that mode. */
 static void
 top_guard(struct backup *b, bool is_fresh)
 {
@@ -287,6 +293,8 @@ state_keep(struct backup *b)
 		   : dst_fail(b, state_save(&b->dst_top, &b->state));
 }
 
+/* Load the state of the destination if it is a backup of this source. Otherwise check that it may
+ * become one, and give it a new state. */
 static int
 destination_claim(struct backup *b)
 {
@@ -350,7 +358,8 @@ destination_claim(struct backup *b)
 	return dst_fail(b, state_save(&b->dst_top, &b->state));
 }
 
-/* Until there is a state, only the name tells which processes mean the same destination. */
+/* Open and claim the destination under a lock. Until it has a state with an id, only its name tells
+ * which processes mean the same destination, so the lock's key is a hash of that name. */
 static int
 destination_take(struct backup *b)
 {

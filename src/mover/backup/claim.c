@@ -1,7 +1,8 @@
 /*
- * A process sets an attribute that names the lock and its own handle, and then lists the
- * attributes. The management service orders these requests, so of two rivals at least one sees the
- * other, and steps back. The attribute of a handle that is closed does not count.
+ * A lock between processes, made of attributes of a container (claim.h). A process sets an
+ * attribute that names the lock and its own handle, and then lists the attributes. The management
+ * service orders these requests, so of two rivals at least one sees the other, and steps back. The
+ * attribute of a handle that is closed does not count.
  */
 #include "mover/backup/claim.h"
 
@@ -12,7 +13,8 @@
 #include "client/lib/for_dfs.h"
 #include "mover/public_api.h"
 
-/* The attribute is FAMILY, then PART/PARTS.TOKEN. */
+/* Is this the attribute of a lock that conflicts with the claim? Its name is FAMILY, then
+ * PART/PARTS.TOKEN. */
 static bool
 is_rival(const struct claim *claim, const char *name, uint64_t *ret_token)
 {

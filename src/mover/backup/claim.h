@@ -1,5 +1,7 @@
-/* A lock as an attribute of a container. The mover and its child both use it. Results are 0 or
- * -DER_*. */
+/*
+ * A lock between backup processes, called a claim. It is an attribute of a container. The mover and
+ * its child process (../remote) both use it. Results are 0 or -DER_*.
+ */
 #ifndef MOVER_BACKUP_CLAIM_H
 #define MOVER_BACKUP_CLAIM_H
 
@@ -7,13 +9,14 @@
 
 enum { CLAIM_FAMILY_SIZE = 48, LOCK_NAME_SIZE = 96 };
 
-/* Two claims of a family conflict unless they are different parts of the same number. */
+/* Two claims of one family conflict, unless they have the same part_nr and different part_idx. */
 struct claim {
 	char family[CLAIM_FAMILY_SIZE];
 	uint32_t part_idx, part_nr;
 };
 
-/* A handle, with dc_cont_token() and dc_cont_silence(), which the child cannot link with. */
+/* A container handle, with pointers to dc_cont_token() and dc_cont_silence(). The child cannot link
+ * with those functions. */
 struct claimer {
 	daos_handle_t coh;
 	int (*token)(daos_handle_t coh, uint64_t *ret_token);
@@ -24,7 +27,7 @@ struct claimer {
 int claim_try(const struct claimer *who, const struct claim *claim, char name[LOCK_NAME_SIZE]);
 /* The same test without taking it. */
 int claim_test(const struct claimer *who, const struct claim *claim);
-/* name may be "", and is so afterwards. */
+/* Release the lock. name may be "", and is "" afterwards. */
 void claim_release(daos_handle_t coh, char name[LOCK_NAME_SIZE]);
 
 #endif

@@ -78,7 +78,8 @@ keys_equal(const struct record *a, const struct record *b)
 	return a->dir == b->dir && strcmp(a->name, b->name) == 0;
 }
 
-/* EEXIST: the path is complete. */
+/* Search the records below r, and build the path on the way. Returns EEXIST when the record is
+ * found and the path is complete. */
 static int
 path_search(void *arg, const struct record *r)
 {
@@ -105,8 +106,8 @@ search_run(struct search *s)
 	       manifest_each(s->m, top.sum, path_search, s) == EEXIST;
 }
 
-/* Copy a file or a tree within the destination, and make the directories above it. ENOLINK: it is
- * missing, for example because --force has removed it to make room. */
+/* Copy a file or a tree within the destination, and make the directories above it. Returns ENOLINK
+ * if `from` is missing, for example because --force has removed it to make room. */
 static int
 kept_copy(struct backup *b, const char *from, const char *to)
 {
@@ -156,8 +157,8 @@ kept_copy(struct backup *b, const char *from, const char *to)
 	return rc;
 }
 
-/* Bring the copy that has the record *r to the path. The last backup must stay whole meanwhile, so
- * the path must be free. ENOENT: there is no copy. */
+/* Copy the earlier copy, which has the record *r, to its new path. The last backup must stay whole
+ * meanwhile, so the path must be free. Returns ENOENT if there is no earlier copy. */
 static int
 kept_follow(struct backup *b, const char *path, struct record *r, bool *ret_copied)
 {
@@ -214,7 +215,8 @@ record_before(const struct backup *b, const char *path, uint64_t dir, struct rec
 	return manifest_find(b->copy.manifest, dir, path_name(path), ret);
 }
 
-/* Without a base no diff tells the former name of a directory, so its id must find the record. */
+/* Find the record of the directory at a path by its id. A run without a base has no diff that would
+ * tell its former name. */
 static bool
 record_by_id(const struct backup *b, const char *path, struct record *ret)
 {
@@ -224,8 +226,8 @@ record_by_id(const struct backup *b, const char *path, struct record *ret)
 	return b->state.base == 0 && id_at(b, path, strlen(path), &s.id) == 0 && search_run(&s);
 }
 
-/* A run that follows an interrupted one finds the copy through the records of the directories above
- * it, so these cannot wait until the directories are complete. */
+/* Record the directories above the path now, although they are not complete yet. A run that follows
+ * an interrupted one needs their records to find the earlier copy. */
 static int
 parents_record(struct backup *b, const char *path, const struct subtree *t)
 {

@@ -1,6 +1,7 @@
 /*
- * The manifest of a run. It begins as that of the base without all that has changed, and gains a
- * record for each entry that is sent. What has no record is still to be sent, however it looks.
+ * The draft, which is the manifest of an unfinished run (backup.h has the terms). It begins as that
+ * of the base without all that has changed, and gains a record for each entry that is sent. What
+ * has no record is still to be sent, even if its size and time match.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -50,7 +51,8 @@ change_nr(const struct backup *b)
 	return b->diff.nr + b->omitted_nr;
 }
 
-/* A directory that stays keeps its record, which leads to those of its entries. */
+/* Remove the records of the entries that have changed. A directory that stays in its place keeps
+ * its record, which leads to those of its entries. */
 static int
 changes_remove(const struct backup *b, struct manifest *m)
 {
@@ -95,7 +97,8 @@ record_prune(void *arg, const struct record *r)
 	return rc;
 }
 
-/* New patterns, or a new path of a directory, can leave out entries that have not changed. */
+/* Remove the records of the entries that are now left out. New patterns, or a new path of a
+ * directory, can leave out entries that have not changed. */
 static int
 omitted_remove(const struct backup *b, struct manifest *m)
 {
@@ -118,8 +121,9 @@ omitted_remove(const struct backup *b, struct manifest *m)
 
 /* --- notes --- */
 
-/* A note follows the renames above its entry. An entry that has changed gets a new one if it needs
- * it. */
+/* Carry a note of the last run over, with its path adjusted for the renames above its entry. The
+ * note of an entry that has changed is dropped, because the run makes a new one if it is still
+ * needed. */
 static int
 note_carry(const struct backup *b, const struct note *n, struct notes *to)
 {
@@ -149,7 +153,8 @@ note_carry(const struct backup *b, const struct note *n, struct notes *to)
 	return rc;
 }
 
-/* A restore that creates a container uses them. Not every user may read the properties. */
+/* Note the properties and attributes of the source container, for a restore that creates a
+ * container. Not every user may read the properties. */
 static int
 settings_note(const struct backup *b, struct notes *notes)
 {

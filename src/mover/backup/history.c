@@ -7,14 +7,15 @@
 #include "toolkit/cmdline/times.h"
 
 struct history {
+	/* One complete backup. */
 	struct kept {
 		char name[DAOS_SNAPSHOT_MAX_LEN];
 		uint64_t stored_ms; /* by the clock of the server */
 	} * v;
 	size_t nr;
 	int err;                   /* why a state could not be read */
-	const char *wanted;        /* may be NULL */
-	struct backup_state state; /* of that name */
+	const char *wanted;        /* the name to look for, or NULL for all */
+	struct backup_state state; /* the state of the backup with that name */
 };
 
 static int
@@ -39,7 +40,13 @@ kept_find(const struct history *h, const char *name)
 	return NULL;
 }
 
-/* A run that finds no changes may store the state again. Others can have written in between. */
+/*
+ * Add the backup that one version of the state file describes. Returns ECANCELED once the wanted
+ * one is found.
+ *
+ * A run that finds no changes may store the same state again. The earliest time counts, because
+ * others can have written to the destination in between.
+ */
 static int
 version_take(void *arg, struct fs_range bytes, uint64_t stored_ms)
 {
@@ -63,7 +70,8 @@ version_take(void *arg, struct fs_range bytes, uint64_t stored_ms)
 	return h->wanted != NULL && strcmp(s.name, h->wanted) == 0 ? ECANCELED : 0;
 }
 
-/* The present state may be deleted, so only its versions tell where the top is. */
+/* Go up from `path` to the top of the backup, and read the versions of its state file. The present
+ * state file may be deleted, so only its versions tell where the top is. */
 static int
 versions_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct history *h)
 {
@@ -135,7 +143,8 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 
 /* --- the command --- */
 
-/* The container may hold several backups, and be the source of others. */
+/* Add the snapshots of the complete backups with this id. The container may hold several backups,
+ * and be the source of others. */
 static int
 snapshots_take(struct ui *ui, const struct side *s, const char *id, struct history *h)
 {
@@ -171,7 +180,7 @@ history_read(struct ui *ui, const struct side *s, struct history *h)
 	return rc == 0 ? 0 : search_fail(ui, s, rc);
 }
 
-/* A name ends with the time of its snapshot. */
+/* The part of a snapshot's name that gives its time. */
 static const char *
 time_in(const char *name)
 {

@@ -6,7 +6,8 @@
 
 #include "mover/backup/backup.h"
 
-/* Of several parts, the first looks for what the source lacks. */
+/* Compare the source with the destination. If there are several parts, only the first looks for
+ * entries that the source lacks. */
 static int
 trees_compare(struct backup *b)
 {
@@ -50,7 +51,7 @@ change_list(struct copy *copy, const struct dfs_change *c)
 	return 0;
 }
 
-/* The diff needs a snapshot for a moment. */
+/* List the changes since the base. The diff needs a new snapshot, which is destroyed at once. */
 static int
 diff_preview(struct backup *b)
 {

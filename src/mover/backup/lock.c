@@ -24,7 +24,9 @@ lock_release(struct backup *b, struct lock *lock)
 	claim_release(b->src.t.coh, lock->name);
 }
 
-/* A rival that only looks sets no attribute, so waiting processes do not keep each other out. */
+/* Try to take a lock, in the source or with is_far in the destination, until wait_ms have passed. A
+ * waiting process first only looks, which sets no attribute, so waiting processes do not keep each
+ * other out. */
 static int
 tries_run(struct backup *b, const struct claim *claim, uint64_t wait_ms, bool is_far, char *name)
 {
@@ -64,7 +66,8 @@ lock_take(struct backup *b, struct claim claim, uint64_t wait_ms, struct lock *l
 		at = &b->dst;
 		rc = tries_run(b, &claim, PART_WAIT_MS, true, lock->far_name);
 	}
-	/* Whoever has the lock there has lost its mover, or we would not have the lock here. */
+	/* The lock in the source is ours. So whoever has the one in the destination works for a
+	 * mover that has ended. */
 	if (rc == -DER_BUSY)
 		return side_refuse_claimed(at);
 	if (rc == -DER_UNREACH && at == &b->dst)
@@ -87,7 +90,8 @@ lock_part(struct backup *b, struct lock *lock)
 			 PART_WAIT_MS, lock);
 }
 
-/* Its source may be gone, closed to this user, or in another system. */
+/* The source of that other backup may be gone, closed to this user, or in another system. It then
+ * counts as not running. */
 int
 lock_other_test(struct backup *b)
 {

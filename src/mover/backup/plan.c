@@ -1,4 +1,7 @@
-/* What a run has to do: the changes between its snapshots, without what is left out. */
+/*
+ * What a run of a backup has to do: the changes between its two snapshots, without the paths that
+ * are excluded.
+ */
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/param.h>
@@ -6,8 +9,9 @@
 #include "mover/backup/backup.h"
 #include "client/dfs/dfs_ext.h"
 
-/* A rename can move entries into or out of the backup that the diff does not list. A walk finds
- * them. */
+/* Does the run have to handle this change, or is it left out? A rename can also move entries into
+ * or out of the backup that the diff does not list. The state then gets a doubt, so that a walk
+ * finds them. */
 static bool
 change_counts(struct backup *b, struct dfs_change *c)
 {
@@ -127,7 +131,7 @@ plan_make_live(struct backup *b)
 	return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
-/* A diff always has the top. */
+/* A diff always lists the top directory, so one change can mean none. */
 bool
 plan_is_empty(const struct backup *b)
 {
@@ -168,7 +172,8 @@ plan_count_files(const struct backup *b, enum dfs_change_kind kind)
 	return nr;
 }
 
-/* A file that gives way to another of its name is not lost. */
+/* Count the files that the diff removes. A file that another of the same name replaces is not lost,
+ * and does not count. */
 static uint64_t
 removals_count(const struct dfs_diff *diff)
 {

@@ -21,7 +21,8 @@ enum {
 	ROOM_ATTEMPTS = 2,
 };
 
-/* What the state says must be durable first. */
+/* Save the state. With after_changes the destination is synced first, because what the state says
+ * must be durable. */
 static int
 state_record(struct backup *b, bool after_changes)
 {
@@ -32,8 +33,8 @@ state_record(struct backup *b, bool after_changes)
 	return rc == 0 ? 0 : dst_fail(b, rc);
 }
 
-/* This process may have overwritten files of the backup that has taken its place. The next run of
- * that backup then compares everything. */
+/* Another backup has taken over the destination, and this process may have overwritten its files.
+ * Change its state so that its next run compares everything. */
 static void
 successor_warn(struct backup *b, struct backup_state *theirs)
 {
@@ -42,7 +43,8 @@ successor_warn(struct backup *b, struct backup_state *theirs)
 	state_save(&b->dst_top, theirs);
 }
 
-/* Keep the other parts away, and read what they have recorded. */
+/* Take the lock that keeps the other parts away from the state, and read what they have
+ * recorded. */
 static int
 state_lock(struct backup *b, struct lock *lock)
 {
@@ -80,8 +82,9 @@ state_dir_empty(struct backup *b, const char *name)
 
 /* --- beginning a run --- */
 
-/* The draft says what is still to be sent, so a run whose names are in place can end at any time.
- */
+/* End the run in the state: its target becomes the base, and its draft the manifest. The draft
+ * shows what is still to be sent, so a run can end at any time once its names are in place. Before
+ * that step, the base is dropped. */
 static void
 run_close(struct backup_state *s, enum backup_doubt doubt)
 {
@@ -94,7 +97,8 @@ run_close(struct backup_state *s, enum backup_doubt doubt)
 	s->overdue = false;
 }
 
-/* The destination does not change before the state has recorded the run. */
+/* Begin a new run: take its snapshot and make its plan. The destination does not change before the
+ * state has recorded the run. */
 static int
 run_create(struct backup *b)
 {
@@ -157,8 +161,8 @@ names_prepare(struct backup *b)
 	return rc == 0 ? state_record(b, renames) : dst_fail(b, rc);
 }
 
-/* The manifest of a suspect state can be as wrong as its files. The base stays, so that renames
- * remain renames. */
+/* Bring the state of an older release up to date. If it is suspect, its manifest is dropped,
+ * because that can be as wrong as the files. The base stays, so that renames remain renames. */
 static void
 state_upgrade(struct backup_state *s)
 {
@@ -170,7 +174,7 @@ state_upgrade(struct backup_state *s)
 	s->is_suspect &= s->base != 0 || s->doubt != DOUBT_NONE;
 }
 
-/* The next run meets those errors again that still matter. */
+/* Forget the errors so far. The next run meets again those that still matter. */
 static void
 errors_forget(struct backup *b)
 {
@@ -182,6 +186,7 @@ errors_forget(struct backup *b)
 	notes_fini(&b->copy.left_out);
 }
 
+/* Use the --exclude patterns of an earlier run, from its notes, until patterns_return(). */
 static int
 patterns_borrow(struct backup *b, const struct notes *notes)
 {
@@ -199,8 +204,9 @@ patterns_return(struct backup *b)
 	b->borrows = false;
 }
 
-/* A run that is given up amid its renames loses its base, and with it the earlier copy of what a
- * mount covers. Such a run therefore first completes the renames, with its own patterns. */
+/* Complete the renames of an interrupted run, with that run's patterns. If it were given up in the
+ * middle of its renames, it would lose its base, and with it the earlier copy of what a mount
+ * covers. */
 static int
 renames_complete(struct backup *b, const struct notes *notes)
 {
@@ -218,8 +224,8 @@ renames_complete(struct backup *b, const struct notes *notes)
 	return 0;
 }
 
-/* Give up what the state promises and these options cannot use. `old` is the target of a run that
- * this process may complete with that run's patterns. */
+/* Drop those parts of the state that a run with these options cannot use. `old` is the target of an
+ * interrupted run that this process may complete with that run's patterns. */
 static int
 state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 {
@@ -271,7 +277,8 @@ state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 	return 0;
 }
 
-/* The state begins with the assumption that versions are kept, so that this is said once. */
+/* Tell the user if the destination keeps no versions. A new state assumes that it does, and
+ * remembers the answer, so this is said once. */
 static void
 versions_note(struct backup *b)
 {
@@ -287,7 +294,8 @@ versions_note(struct backup *b)
 	b->state.lacks_versions = !has;
 }
 
-/* Afterwards the state has no target only if there is nothing to do. */
+/* Join the run that is under way, or begin one, and put its names in place. Afterwards the state
+ * lacks a target only if there is nothing to do. */
 static int
 run_join(struct backup *b, daos_epoch_t old)
 {
@@ -319,7 +327,8 @@ run_join(struct backup *b, daos_epoch_t old)
 
 /* --- sending --- */
 
-/* Other threads may be reading b->state. ESTALE: another process has given the run up. */
+/* Add the records so far to the draft, and save the state. It works on a copy, because other
+ * threads may be reading b->state. Returns ESTALE if another process has given the run up. */
 static int
 checkpoint(struct backup *b, uint64_t *ret_draft)
 {
@@ -394,7 +403,8 @@ failures_note(struct backup *b)
 		b->state.target_doubt = DOUBT_NAMES;
 }
 
-/* After a failure nothing is removed: the old name may hold the only copy of what has failed. */
+/* Remove what the source no longer has, and set the attributes of the directories. After a failure
+ * nothing is removed, because the old name may hold the only copy of what has failed. */
 static int
 destination_finish(struct backup *b)
 {
@@ -419,7 +429,8 @@ destination_finish(struct backup *b)
 	return dst_fail(b, b->copy.stopped);
 }
 
-/* Without is_last another run follows at once, and sees to the destination's snapshot. */
+/* End the run and record that. Without is_last, another run follows at once, and that one takes the
+ * snapshot of the destination. */
 static int
 run_end(struct backup *b, bool is_last)
 {
@@ -456,6 +467,7 @@ struct turn {
 	bool sent, ended; /* by this process */
 };
 
+/* Record that this process has sent its shares. If no share is left, end the run. */
 static int
 run_leave(struct backup *b, struct turn *t)
 {
@@ -480,7 +492,7 @@ run_leave(struct backup *b, struct turn *t)
 
 /* --- the runs of one process --- */
 
-/* This part's share or all shares, as far as they are still to be sent. */
+/* Send this part's share, or with `all` every share, as far as they are still to be sent. */
 static int
 shares_send(struct backup *b, struct turn *t, bool all)
 {
@@ -535,7 +547,9 @@ turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes
 	return rc;
 }
 
-/* After an overdue run the other parts of tonight's backup are still to come. */
+/* Take part in one run, and in a second if the first was older than this process. After an overdue
+ * run, the second leaves the other shares to the other parts of tonight's backup, which are still
+ * to come. */
 static int
 turns_take(struct backup *b, bool completes)
 {
@@ -556,7 +570,8 @@ turns_take(struct backup *b, bool completes)
 	return turn_take(b, 0, t.target, !t.overdue, &t);
 }
 
-/* Remove what the source no longer has. The state may not fit before that. */
+/* Free space by removing what the source no longer has. Saving the state first may fail, because
+ * the destination is full. */
 static int
 room_make(struct backup *b)
 {
@@ -573,7 +588,8 @@ room_make(struct backup *b)
 	return 0;
 }
 
-/* The snapshot of a run that does not fit may hold files that have been deleted since. */
+/* Give up a run that does not fit into the destination. Its snapshot may hold files that have been
+ * deleted since, so a new run may fit. */
 static int
 run_give_up(struct backup *b)
 {

@@ -1,8 +1,10 @@
 /*
- * The files, links and special files of a diff. Threads take them in batches, like the pages of a
- * directory in tree.c. One lane handles all names of a file with hard links.
+ * Sending the files, links and special files that have changed between a backup's two snapshots.
+ * Threads take them in batches, like the pages of a directory in tree.c. One coroutine handles all
+ * names of a file with hard links.
  *
- * Only what differs is sent if the base's manifest has the file and the destination looks like it.
+ * Only what differs is sent if the base's manifest has the file and the destination's copy has that
+ * size and time.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -48,7 +50,8 @@ blocks_of(uint64_t off, uint64_t end)
 	return (daos_range_t){.rg_idx = off, .rg_len = roundup(end, FS_SUM_BYTES) - off};
 }
 
-/* The checksum loses the old contents of the blocks that differ, and gains the new ones. */
+/* Update the checksum of the older version: subtract the old contents of the blocks that differ,
+ * and add the new ones. */
 static int
 sum_patch(struct older *o, const struct copy_item *item, const struct fs_node *was,
 	  const struct fs_node *is)
@@ -93,8 +96,9 @@ ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 	return rc;
 }
 
-/* Without renames, this run may already have stored another file under the old key. An
- * object that it has not stored can have any inode number, such as one of a lost container. */
+/* Has this run already stored another file under the old key? That can happen in a destination
+ * without renames. The inode number alone does not tell, because an object that the run has not
+ * stored can have any number, such as one of a lost container. */
 static bool
 key_is_reused(const struct backup *b, const struct dfs_change *c, const struct stat *was,
 	      const struct stat *there)
@@ -105,7 +109,8 @@ key_is_reused(const struct backup *b, const struct dfs_change *c, const struct s
 	return rc != 0 ? !is_absence(rc) : is.st_ino == there->st_ino && !fs_same_inode(&is, was);
 }
 
-/* After any error the file is copied whole, which meets the error again if it matters. */
+/* Find the older version of a file in the destination, and the ranges that differ. After any error
+ * the file is copied whole, which meets the error again if it matters. */
 static int
 older_find(const struct backup *b, const struct dfs_change *c, const struct copy_item *item,
 	   struct older *o)
@@ -186,7 +191,7 @@ entry_read(struct backup *b, struct cursor *at, const char *path, struct fs_entr
 	return rc;
 }
 
-/* With lane_nr of the worker's buffers, from `lane` on. */
+/* Send all names of one file. It uses lane_nr of the worker's buffers, from that of `lane` on. */
 static void
 group_send(struct worker *w, struct file_changes *g, uint32_t lane, uint32_t lane_nr)
 {
@@ -275,7 +280,8 @@ name_cmp(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* Without renames, every name is an object of its own. */
+/* Group this part's changes by file. In a destination without renames, every name is an object of
+ * its own, and so a group of its own. */
 static void
 groups_make(struct sender *s)
 {

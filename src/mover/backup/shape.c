@@ -1,13 +1,14 @@
 /*
- * The names and directories of the destination follow the diff.
+ * Applying the renames, new directories and removals of a backup's diff to the destination.
  *
  * Renames can depend on each other in any way, so they take two steps. First every renamed entry
  * goes to MOVED_DIR under its object id, children before parents. Then it gets its new name,
  * parents first. Whether an entry is in MOVED_DIR tells a later run how far either step has got.
  * Without renames, send.c copies from the old key, and that is removed with the rest.
  *
- * No rename crosses the border of a project directory or mount in the destination. Such an entry
- * is put aside instead, and the run gets a doubt, whose walks copy it again and remove the old one.
+ * No rename crosses the border of a project directory or mount in the destination. Such an entry is
+ * put aside instead, and the run records a doubt (state.h). It then walks both trees, copies the
+ * entry again and removes the old one.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -34,8 +35,9 @@ cursor_close(struct cursor *c)
 	c->dir.path = NULL;
 }
 
-/* Its owner can change the directory until dir_complete(). A run with a doubt completes all
- * directories, so it may open up those on the way too. */
+/* Open the destination's directory that holds `path`, and let its owner change it until
+ * dir_complete() sets its mode again. A run with a doubt completes all directories, so it may do
+ * the same to those on the way. */
 static int
 dst_dir_open(const struct backup *b, const char *path, struct fs_node *ret)
 {
@@ -132,7 +134,8 @@ name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 
 /* --- renames --- */
 
-/* An empty entry stands in for one that is missing, and so displaces what has the new name. */
+/* Make an empty entry in MOVED_DIR in place of one that the destination lacks. When it gets its new
+ * name, it displaces what has that name. */
 static int
 placeholder_make(struct backup *b, const struct fs_node *moved, const char *name, mode_t type)
 {
@@ -204,7 +207,8 @@ shape_detach(struct backup *b)
 	return rc;
 }
 
-/* A file simply replaces another, and a new directory takes over one that was removed. */
+/* Move aside what has the entry's name in the destination. That is not needed if a file replaces
+ * another, or if a new directory can take over one that was removed. */
 static int
 room_make(struct backup *b, const struct fs_node *dir, const struct dfs_change *c)
 {
@@ -219,7 +223,8 @@ room_make(struct backup *b, const struct fs_node *dir, const struct dfs_change *
 	return name_vacate(b, dir, name);
 }
 
-/* What has the new name must go even so, because it could pass for a copy of the entry. */
+/* Give up a rename that would cross a border. What has the new name must go even so, because it
+ * could pass for a copy of the entry. */
 static int
 attach_give_up(struct backup *b, const struct fs_node *moved, const char *name,
 	       const struct fs_node *dir, const char *new_name)
@@ -300,7 +305,8 @@ needs_preparing(const struct backup *b, uint64_t idx)
 	return is_renamed || S_ISDIR(c->type) || change_replaces(&b->diff, idx);
 }
 
-/* A name that the destination cannot hold must not stop every later run. */
+/* Prepare the name of one change. A name that the destination cannot hold only raises a doubt,
+ * because it must not stop every later run. */
 static int
 name_settle(struct backup *b, const struct dfs_change *c)
 {
@@ -354,7 +360,8 @@ dir_prepare_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
-/* Only a backup that others may enter needs this. */
+/* Reduce the rights on the copy of a changed directory with dir_narrow(). Only a backup that others
+ * may enter needs this. */
 static int
 dir_narrow_in_lane(void *arg, uint32_t lane, uint64_t idx)
 {
@@ -408,8 +415,9 @@ shape_attach(struct backup *b)
 
 /* --- the end of a run --- */
 
-/* The snapshot decides, because the name may have been given to something else. If it lacks the
- * directory too, that is removed as a whole. */
+/* Remove a path from the destination if the snapshot lacks it or it is left out. The diff alone
+ * does not decide, because the name may have been given to something else. If the snapshot lacks
+ * the directory too, that is removed as a whole elsewhere. */
 static void
 path_remove(struct backup *b, struct cursor *at, const char *path)
 {
@@ -424,7 +432,8 @@ path_remove(struct backup *b, struct cursor *at, const char *path)
 		backup_fail(b, path, "remove its copy", rc);
 }
 
-/* A directory would need more stack than a lane has. */
+/* Remove a file. Directories are left to the caller, because they would need more stack than a lane
+ * has. */
 static int
 file_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 {
@@ -442,7 +451,8 @@ file_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
-/* Each key goes by its own name, because MinIO lists nothing below a key that was an object's. */
+/* Remove the key of a removed or renamed file. Each key is removed by its own name and not found by
+ * a listing, because MinIO lists nothing below a key that was an object's. */
 static int
 key_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 {
@@ -553,7 +563,8 @@ dirs_complete_one(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
-/* Replacing a file changes the time of the copy's directory, even if that of the source stays. */
+/* This includes the directory of every changed entry. Replacing a file changes the time of the
+ * copy's directory, even if that of the source stays. */
 void
 shape_complete_dirs(struct backup *b)
 {

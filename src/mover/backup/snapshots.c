@@ -8,7 +8,8 @@
 #include "mover/backup/backup.h"
 #include "client/lib/for_dfs.h"
 
-/* The snapshot has only what is stored, and this node's mount may have delayed changes. */
+/* Make this node's mount store the changes that it has delayed, because the snapshot gets only what
+ * is stored. */
 static int
 source_sync(struct backup *b)
 {
@@ -70,7 +71,8 @@ source_snapshots_find(struct backup *b, bool trims, bool *ret_missing)
 	for (uint32_t i = 0; i < nr; i++)
 		needed_nr -= v[i].epoch == s->base || v[i].epoch == s->target;
 	*ret_missing = needed_nr > 0;
-	/* With an old copy of the destination, a newer copy may still need them. */
+	/* If a needed snapshot is missing, none is destroyed. The destination may be an old copy of
+	 * itself, and a newer copy may still need them. */
 	for (uint32_t i = 0; rc == 0 && trims && !*ret_missing && i < nr; i++)
 		if (snapshot_is_of(v[i].name, b->state.id) && v[i].epoch != s->base &&
 		    v[i].epoch != s->target)
@@ -79,7 +81,8 @@ source_snapshots_find(struct backup *b, bool trims, bool *ret_missing)
 	return rc;
 }
 
-/* A run in which entries have failed has a snapshot too, but that displaces no complete one. */
+/* A run in which entries have failed gets a snapshot too. It is marked as partial, and never causes
+ * a complete one to be destroyed. */
 int
 destination_snapshot(struct backup *b)
 {

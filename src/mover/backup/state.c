@@ -167,7 +167,8 @@ state_load(const struct fs_node *top, struct backup_state *ret)
 	return rc;
 }
 
-/* A listing that tells types takes fewer requests than a stat. */
+/* Does the directory have the manifest of a backup? Where a listing tells the types of entries, it
+ * takes fewer requests than a stat. */
 static bool
 has_manifest(const struct fs_node *top)
 {

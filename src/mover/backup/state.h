@@ -1,4 +1,7 @@
-/* What a backup records in its destination, in BACKUP_DIR/state.json. */
+/*
+ * What a backup records in its destination, in BACKUP_DIR/state.json. ../README.md explains runs,
+ * parts and the manifest.
+ */
 #ifndef MOVER_BACKUP_STATE_H
 #define MOVER_BACKUP_STATE_H
 
@@ -22,41 +25,46 @@ enum backup_step {
 /* How the destination can differ from a snapshot that it stands for. */
 enum backup_doubt {
 	DOUBT_NONE,
-	DOUBT_NAMES, /* entries are missing or left over, and those without a record can differ */
+	/* Entries may be missing or left over, and those without a record may differ. */
+	DOUBT_NAMES,
 	DOUBT_CONTENTS, /* the same, and the run began without a manifest */
 };
 
 struct backup_state {
 	char id[BACKUP_ID_SIZE]; /* random, hexadecimal; part of the names of its snapshots */
-	uuid_t container;        /* the source, */
+	uuid_t container;        /* the source container */
+	/* A hash of the source's path in it. */
 	uint64_t path_hash;
-	char source[256]; /* and the same for people */
+	char source[256]; /* the source as text, for messages */
 
-	uint32_t keep_nr; /* the last --keep, so that a run without it destroys no more */
+	uint32_t keep_nr; /* the last --keep, which a run without that option uses too */
 
 	daos_epoch_t base; /* the snapshot of the last run that has ended; 0: none */
 	enum backup_doubt doubt;
-	uint64_t file_nr;  /* in base, with all else that is no directory */
-	uint64_t manifest; /* its id; 0: a state of version 1 has none */
+	uint64_t file_nr;  /* the entries of base that are not directories */
+	uint64_t manifest; /* the id of base's manifest; 0 in a state of version 1 */
 
-	daos_epoch_t target;              /* of the run that is under way; 0: none */
-	char name[DAOS_SNAPSHOT_MAX_LEN]; /* of target, or else of base */
+	daos_epoch_t target;              /* the snapshot of the run that is under way; 0: none */
+	char name[DAOS_SNAPSHOT_MAX_LEN]; /* the name of target, or else of base */
 	enum backup_step step;
 	enum backup_doubt target_doubt; /* from the failures of the parts that have ended */
-	char parts[COPY_PARTS_MAX + 1]; /* for each, '1' if it has ended, else '0' */
-	uint64_t draft;                 /* the manifest of what the destination has of target */
+	char parts[COPY_PARTS_MAX + 1]; /* for each part, '1' if it has ended, else '0' */
+	uint64_t draft;                 /* the id of the unfinished run's manifest */
 	int64_t saved_s;                /* wall-clock time */
-	bool overdue; /* its parts have stayed away, and those of the next backup have come */
-	bool
-	    has_owners; /* in the records of the draft or the manifest; release 7 drops this flag */
-	bool is_guarded; /* its top has once been closed to others */
+	/* The run has made no progress for hours, and the parts of the next backup have found it
+	 * so. */
+	bool overdue;
+	/* The records of the draft or the manifest have the owners. Release 7 drops this flag. */
+	bool has_owners;
+	bool is_guarded; /* a run has once closed the backup's top directory to others */
 	bool withholds; /* a run without --keep-set-id may have left out devices and capabilities */
-	uint32_t
-	    loss_ver; /* the source's last loss of data that the backup has been found safe from */
-	bool lacks_versions; /* they are turned off, and the user has been told */
+	/* The last loss of data in the source that a run has checked the backup against. */
+	uint32_t loss_ver;
+	bool lacks_versions; /* the bucket keeps no versions, and the user has been told */
 
-	/* That of an earlier release, until a run of this one begins; else 0. A release refuses the
-	 * later versions, so its parts never share a run with ours. */
+	/* The version of a state from an earlier release, until a run of this one begins, and
+	 * otherwise 0. A release refuses later versions, so its parts never share a run with
+	 * ours. */
 	int version;
 	/* Releases up to 6.0.0 could take two files for one, and no run has yet compared all that
 	 * they wrote. */
@@ -73,7 +81,8 @@ state_is_complete(const struct backup_state *s)
 	return s->base != 0 && s->target == 0 && s->doubt == DOUBT_NONE;
 }
 
-/* Has the backup with this id, or with "" any backup, named the snapshot? */
+/* Is this the name of a snapshot that the backup with this id has taken? With id "" it asks about
+ * any backup. */
 static inline bool
 snapshot_is_of(const char *name, const char *id)
 {
@@ -96,9 +105,10 @@ bool state_parse(struct fs_range text, struct backup_state *ret);
  * a later release. */
 int state_load(const struct fs_node *top, struct backup_state *ret);
 /*
- * Find the nearest backup at or above an absolute path, which is cut to its top. Close *ret_top in
- * every case. ENOENT: there is none. EACCES: none that the user may read. EBADMSG: path itself has
- * a damaged state. EUCLEAN: a directory above it has. EIO: an error hides whether there is one.
+ * Find the nearest backup at or above an absolute path, and shorten the path to that backup's top
+ * directory. Close *ret_top in every case. ENOENT: there is none. EACCES: none that the user may
+ * read. EBADMSG: path itself has a damaged state. EUCLEAN: a directory above it has. EIO: an error
+ * hides whether there is one.
  */
 int state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret);
 /* Replace the backup's state atomically and durably. */
@@ -109,14 +119,16 @@ int state_file_read(const struct fs_node *dir, const char *name, uint64_t max_by
 /* Replace a file of dir atomically. */
 int state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes,
 		     bool durable);
-/* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */
+/* Open a directory in BACKUP_DIR, or with name NULL BACKUP_DIR itself. Both are created if
+ * necessary. */
 int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret);
 
 /* --- history.c. It reports its errors. --- */
 
 struct side;
-/* Make the side, which has versions, show the complete backup of this name, until its manifest is
- * closed. Get the top of that backup as state_find() does. */
+/* For a side that keeps versions of its files, such as a bucket: make it show the complete backup
+ * of this name, until the manifest is closed. It gets the top of that backup as state_find()
+ * does. */
 int history_open(struct ui *ui, const struct side *s, const char *name, char path[PATH_MAX],
 		 struct backup_state *ret, struct manifest **ret_manifest);
 

@@ -1,4 +1,7 @@
-/* A walk over the destination that looks up each of its entries in the snapshot. */
+/*
+ * A walk over a backup's destination that looks up each entry in the source's snapshot. A run that
+ * cannot rely on the diff uses it to find and remove what the source no longer has.
+ */
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -34,7 +37,8 @@ belongs_to_mount(const struct backup *b, const struct fs_level *l, const char *n
 	return false;
 }
 
-/* What cannot be read in the source stays. The copy reports it. */
+/* Compare an entry of the destination with the snapshot. One that cannot be read in the source
+ * stays, and the copy reports it. */
 static enum verdict
 entry_judge(struct backup *b, const struct fs_level *l, const struct fs_entry *e)
 {
@@ -77,10 +81,13 @@ begins_with(struct backup *b, const struct fs_node *dir, const char *name, off_t
 	return sum_get(b, dir, name, (uint64_t)size, &found) == 0 && found == sum;
 }
 
-/* Can the source's entry be read, and does it equal its copy or was it changed on purpose? A server
- * whose older data serves in place of a lost one can have given any file old and new parts. A job
- * may have made a lost file anew, so the data of the copy must begin a newer file, or be in the
- * base.
+/*
+ * After the source has lost data: can its entry be read, and does it equal its copy or was it
+ * changed on purpose?
+ *
+ * A server whose older data serves in place of a lost one can have given any file old and new
+ * parts. A job may also have made a lost file anew. So a newer file counts only if it begins with
+ * the data of the copy, or if the base has that data.
  */
 static bool
 has_survived(struct backup *b, const struct fs_level *l, const char *name)
@@ -176,7 +183,7 @@ entry_handle(struct tidy *t, const struct fs_level *l, const struct fs_entry *e)
 	return 0;
 }
 
-/* Counting changes no modes, so it may be shut out of a directory. */
+/* A walk that only counts changes no modes, so EACCES is no error for it. */
 static int
 entry_later(const struct fs_level *l, const struct fs_entry *e)
 {

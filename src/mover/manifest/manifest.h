@@ -10,7 +10,8 @@
 
 #define MANIFEST_DIR "manifest" /* in BACKUP_DIR */
 
-/* It is recorded at a second site, and wherever the copy has another mode. */
+/* The owner and mode of the source. A record has them if the backup is in another system, and
+ * wherever the copy has another mode. */
 struct record_owner {
 	bool known;
 	uid_t uid;
@@ -18,13 +19,14 @@ struct record_owner {
 	mode_t mode; /* without the type */
 };
 
-/* The key is dir and name. That of the top is 0 and "". */
+/* What the backup holds of one entry. The key is dir and name. That of the top directory is 0 and
+ * "". */
 struct record {
-	uint64_t dir; /* an id that a rename does not change */
+	uint64_t dir; /* the id of its directory, which a rename does not change */
 	char name[NAME_MAX + 1];
 	mode_t type; /* 0 removes an older record */
 	uint64_t size;
-	uint64_t sum; /* of a file's data or a link's target; of a directory its id */
+	uint64_t sum; /* the checksum of a file's data or a link's target; a directory's own id */
 	struct fs_layout layout;
 	char version[FS_VERSION_SIZE]; /* of its object in a bucket; "": not known */
 	struct record_owner owner;     /* a record with a version has none */
@@ -40,7 +42,8 @@ void batch_add(struct batch *b, const struct record *r);
 void batch_remove(struct batch *batch, uint64_t dir, const char *name);
 void batch_fini(struct batch *b);
 
-/* These numbers are stored. */
+/* The kinds of notes, which are texts that a manifest stores beside its records. The numbers are
+ * stored. */
 enum note_kind {
 	NOTE_SETTINGS, /* of the source container, as JSON */
 	NOTE_PATTERN,
@@ -72,7 +75,7 @@ int manifest_open(const struct fs_node *top, uint64_t id, struct manifest **ret)
 void manifest_close(struct manifest *m);
 struct notes *manifest_notes(struct manifest *m);
 
-/* Any threads and lanes may make these calls together. */
+/* Several threads and coroutines may make the following calls at the same time. */
 
 /* Look up the record of a name. Returns false if there is none, and after an error. */
 bool manifest_find(struct manifest *m, uint64_t dir, const char *name, struct record *ret);
@@ -87,12 +90,13 @@ int manifest_verify(struct manifest *m, uint64_t page_nr);
 /* Return the first error of reading. m may be NULL. */
 int manifest_error(const struct manifest *m);
 
-/* These need the manifest for themselves. What an earlier id names stays whole until a sweep. */
+/* The following calls must not run beside any other on the manifest. An earlier manifest stays
+ * readable until manifest_sweep(). */
 
 int manifest_add(struct manifest *m, const struct batch *b);
 /* Store the manifest durably, and return its id. */
 int manifest_save(struct manifest *m, uint64_t *ret_id);
-/* Remove the files that this one does not need. */
+/* Remove the files that this manifest does not need. */
 int manifest_sweep(const struct manifest *m);
 
 #endif

@@ -1,4 +1,7 @@
-/* What reading and writing a manifest share. */
+/*
+ * What reading and writing a manifest share. A manifest is a list of sorted tables, and each table
+ * a list of pages, which are files. README.md has the format.
+ */
 #ifndef MOVER_MANIFEST_INTERNAL_H
 #define MOVER_MANIFEST_INTERNAL_H
 
@@ -16,7 +19,7 @@ enum {
 
 struct page_ref {
 	uint64_t id;
-	uint64_t dir; /* the first key */
+	uint64_t dir; /* dir and name are the key of the page's first record */
 	char *name;
 };
 
@@ -40,7 +43,7 @@ struct manifest {
 	struct table tables[TABLES_MAX + 1]; /* the oldest first */
 	uint32_t table_nr;
 	struct notes notes;
-	uint64_t written_nr; /* files */
+	uint64_t written_nr; /* the number of files written */
 	_Atomic int error;
 
 	pthread_mutex_t lock; /* guards the rest */
@@ -58,8 +61,9 @@ int key_cmp(uint64_t dir, const char *name, uint64_t other_dir, const char *othe
 const char *manifest_file_name(uint64_t id, char name[MANIFEST_NAME_SIZE]);
 int table_append(struct table *t, uint64_t id, uint64_t dir, const char *name);
 void table_fini(struct table *t);
-/* Call fn with the newest record of each key in the tables from `first` on. dir NULL: of all
- * directories, also with those that remove; else of that one, from this name on. */
+/* Call fn with the newest record of each key in the tables from `first` on. If dir is NULL, it
+ * visits all directories, and includes the records that remove a key. Otherwise it visits the
+ * directory *dir, from this name on. */
 int tables_each(struct manifest *m, uint32_t first, const uint64_t *dir, const char *name,
 		int (*fn)(void *arg, const struct record *r), void *arg);
 

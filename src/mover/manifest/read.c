@@ -17,7 +17,8 @@ manifest_file_name(uint64_t id, char name[MANIFEST_NAME_SIZE])
 	return name;
 }
 
-/* Keeps the first error. */
+/* Record an error of the manifest, unless there is one already. A missing or malformed file becomes
+ * EUCLEAN. */
 static int
 failed(struct manifest *m, int rc)
 {
@@ -87,8 +88,8 @@ page_load(struct manifest *m, uint64_t id, struct page **ret)
 	return rc;
 }
 
-/* The pages of a table have neighbouring slots, so those of one directory do not evict each other.
- */
+/* Get a page of a table, from the cache if possible. The pages of a table have neighbouring slots
+ * there, so those of one directory do not evict each other. */
 static int
 page_get(struct manifest *m, const struct table *t, uint64_t idx, bool caches, struct page **ret)
 {
@@ -179,7 +180,7 @@ record_is_below(struct reader *r, uint64_t idx, uint64_t dir, const char *name)
 	return key_cmp(r->record.dir, r->record.name, dir, name) < 0;
 }
 
-/* To the first record whose key is not below this one. */
+/* Move the reader to the first record whose key is not below this one. */
 static int
 reader_seek(struct reader *r, uint64_t dir, const char *name)
 {
@@ -220,7 +221,7 @@ manifest_find(struct manifest *m, uint64_t dir, const char *name, struct record 
 	return false;
 }
 
-/* Take the lowest key out of all readers. ENODATA: there is none. */
+/* Take the lowest key out of all readers. Returns ENODATA if none is left. */
 static int
 readers_next(struct reader *v, uint32_t nr, struct record *ret)
 {

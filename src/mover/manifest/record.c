@@ -1,4 +1,4 @@
-/* Records and notes in memory. */
+/* Encoding and decoding the records of a manifest, and its batches and notes in memory. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

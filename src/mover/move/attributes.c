@@ -1,7 +1,8 @@
-/* The attributes of the containers and of the pool. */
+/* Copying the user attributes of the containers and of the pool, for `daos pool move`. */
 #include "mover/move/move.h"
 
-/* Here these times would suspend the consistency between mounts. */
+/* Is this an attribute that sets how long dfuse caches? It is left out, because here it would
+ * suspend the consistency between mounts. */
 static bool
 is_cache_time(const char *name)
 {

@@ -1,4 +1,7 @@
-/* The child's side of the move's requests (ops.h). It uses only the public API. */
+/*
+ * The child process's side of the requests of `daos pool move` (ops.h). It runs in the old system,
+ * and uses only the public API.
+ */
 #include <fcntl.h>
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -18,7 +21,8 @@ value_release(struct handle *h)
 	return 0;
 }
 
-/* It frees the bytes. */
+/* Reply with a value, or with a handle for reading it if it is too large for one reply. It takes
+ * over the bytes. */
 static int
 value_reply(struct request *q, int rc, void *bytes, size_t len)
 {
@@ -126,7 +130,8 @@ op_query(struct request *q)
 	return rc;
 }
 
-/* dfs_query() does not tell whether somebody has chosen the class. */
+/* Return the class if somebody has chosen it, and 0 if it equals the automatic one. dfs_query()
+ * does not tell the two apart. */
 static daos_oclass_id_t
 class_chosen(const struct handle *cont, enum daos_otype_t type, daos_oclass_id_t oclass)
 {
@@ -156,7 +161,7 @@ op_defaults(struct request *q)
 	return rc;
 }
 
-/* name NULL: the list of names. */
+/* Reply with an attribute, or with the list of names if `name` is NULL. */
 static int
 attr_reply(struct request *q, const char *name)
 {

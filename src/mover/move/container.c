@@ -18,7 +18,8 @@ is_posix(const struct moving *g)
 	return g->cont->layout == DAOS_PROP_CO_LAYOUT_POSIX;
 }
 
-/* A present state can be compared with the objects of a snapshot only if nobody writes. */
+/* Does this run look for objects that belong to no file (strays.c)? A present state can be compared
+ * with the objects of a snapshot only if nobody writes. */
 static bool
 seeks_strays(const struct moving *g)
 {
@@ -73,7 +74,7 @@ moving_end(struct moving *g)
 	json_decref(g->record);
 }
 
-/* Nobody else may have the container open, or have opened it since this run did. */
+/* Check that nobody else has the container open, or has opened it since this run did. */
 static int
 users_check(struct moving *g)
 {
@@ -91,7 +92,8 @@ users_check(struct moving *g)
 			 "and unmount it there");
 }
 
-/* DAOS has no names for snapshots, so only the ledger knows which one is the move's. */
+/* Destroy the snapshot that the move has taken of the source. DAOS has no names for snapshots, so
+ * only the ledger knows which one that is. */
 static int
 own_snapshot_destroy(struct moving *g)
 {
@@ -128,7 +130,7 @@ copy_snapshot_destroy(const struct moving *g, daos_epoch_t epoch)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* It replaces a snapshot of this name that a killed run has left. */
+/* Take a snapshot of the copy. It replaces one of this name that a killed run has left. */
 static int
 copy_snapshot_create(const struct moving *g, const char *name, daos_epoch_t *ret_epoch)
 {
@@ -175,8 +177,8 @@ objects_move(struct moving *g, daos_epoch_t epoch)
 	return step(g, rc, copy.failed ? what : "list its objects");
 }
 
-/* The copy hands out ids beyond those of the source. Ask after the snapshot, which then has no
- * newer id. */
+/* Give the copy the roots of the source, and make it hand out ids beyond those of the source. Call
+ * this after taking the snapshot, so that the snapshot has no newer id. */
 static int
 ids_move(struct moving *g)
 {
@@ -209,7 +211,8 @@ state_move(struct moving *g, daos_epoch_t epoch)
 
 /* --- the users' snapshots --- */
 
-/* DAOS lists no objects, and reports no error, for a snapshot that was taken without an index. */
+/* Can this snapshot be moved? DAOS lists no objects, and reports no error, for a snapshot that was
+ * taken without an index. */
 static bool
 is_readable(const struct moving *g, daos_epoch_t epoch)
 {
@@ -282,7 +285,8 @@ omissions_list(const struct move *m)
 	return all;
 }
 
-/* Snapshots that lack more than this run leaves out are destroyed, and so moved again. */
+/* If earlier runs have left out more than this one does, destroy the snapshots that they have made,
+ * so that they are moved again. */
 static int
 omissions_review(struct moving *g, json_t *moved)
 {
@@ -307,7 +311,8 @@ omissions_review(struct moving *g, json_t *moved)
 				     : record_save(g);
 }
 
-/* The copy follows the source also in losing snapshots. own_epoch: that of the move's snapshot. */
+/* Move the snapshots that the copy lacks, and destroy those that the source no longer has.
+ * own_epoch is that of the move's own snapshot, which is skipped. */
 static int
 snapshots_move(struct moving *g, daos_epoch_t own_epoch)
 {
@@ -387,7 +392,8 @@ contents_move(struct moving *g)
 	return rc != 0 ? rc : end_rc;
 }
 
-/* The handle that asks does not count as an opening. */
+/* It opens the container with DAOS_COO_RO_MDSTATS, so that its own handle does not count as an
+ * opening. */
 void
 container_late_use_tell(struct move *m, struct move_cont *cont)
 {

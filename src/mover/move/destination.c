@@ -1,5 +1,5 @@
 /*
- * The life of a container's copy.
+ * Creating and opening the copy of a container, and handing it over to its users (README.md).
  *
  * Until it is handed over, its ACL lets only the mover read it, and nobody write it. A handle keeps
  * the rights with which it was opened, so a run grants itself the right to write, opens the copy
@@ -233,8 +233,8 @@ relabel(daos_handle_t poh, const char *from, const char *to)
 	return rc;
 }
 
-/* A POSIX container takes several steps, and other parts create it too. So it gets its label when
- * it is whole. */
+/* Creating a POSIX container takes several steps, and other parts may create it too. So it gets its
+ * label only when it is whole. */
 int
 copy_create(struct moving *g)
 {
@@ -289,7 +289,8 @@ copy_reopen(struct moving *g, unsigned flags)
 	return rc;
 }
 
-/* Another run may have handed it over since this one has listed the pool. */
+/* Is the copy still the mover's own? Another run may have handed it over since this one has listed
+ * the pool. */
 static bool
 is_unfinished(const struct moving *g)
 {
@@ -335,7 +336,8 @@ copy_open(struct moving *g)
 
 /* --- handing it over --- */
 
-/* One request sets them all, so the copy is either the mover's or its owner's. */
+/* One request sets the label, the owner and the ACL, so the copy is either the mover's or its
+ * owner's. */
 int
 copy_hand_over(struct moving *g)
 {

@@ -28,7 +28,8 @@ struct relinked {
 	_Atomic bool has_dangling, has_ignored;
 };
 
-/* ENOTCONN: the container has no copy. */
+/* Replace the uuids of a link by those of the container's copy. Returns ENOTCONN if it has no
+ * copy. */
 static int
 link_translate(struct relinked *r, char pool[DAOS_UUID_STR_SIZE], char cont[DAOS_UUID_STR_SIZE])
 {
@@ -85,7 +86,8 @@ relinked_get_xattr(const struct fs_node *node, const char *name, void *buf, size
 
 /* --- entries that only the copy has --- */
 
-/* ENOENT: the source has no such entry. What cannot be read there stays; the copy reports it. */
+/* Look an entry of the copy up in the source. Returns ENOENT if the entry has to go. What cannot be
+ * read in the source stays, and the copy reports it. */
 static int
 twin_find(const struct fs_level *l, const struct fs_entry *e)
 {
@@ -217,7 +219,8 @@ trees_walk(struct copy *c, const struct fs *src, const struct fs *dst)
 	fs_close(&top.dir.dst);
 }
 
-/* *ret_findings: where VERIFY has found differences. The caller releases it. */
+/* Run one pass over the tree. *ret_findings gets the differences that VERIFY has found, and the
+ * caller releases it. */
 static int
 pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room,
 	 json_t **ret_findings)

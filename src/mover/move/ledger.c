@@ -17,7 +17,7 @@ ledger_label(const char *src_pool, char label[DAOS_PROP_MAX_LABEL_BUF_LEN])
 	return label;
 }
 
-/* -DER_NO_PERM: somebody else may have written it. */
+/* Open the ledger. Returns -DER_NO_PERM if somebody else may have written it. */
 static int
 ledger_attach(daos_handle_t poh, const char *label, bool writes, struct ledger *l)
 {

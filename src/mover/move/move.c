@@ -1,4 +1,7 @@
-/* daos pool move: the order of its work. */
+/*
+ * daos pool move: the main function, which takes the source's containers through the steps of the
+ * move (README.md).
+ */
 #include <stdlib.h>
 #include <uuid/uuid.h>
 
@@ -120,7 +123,8 @@ copies_find(struct move *m)
 	return rc;
 }
 
-/* Links need the uuids of copies, also of those that other parts fill. */
+/* Create the copies of all containers first, also those that other parts fill, because links need
+ * their uuids. */
 static void
 containers_prepare(struct move *m)
 {
@@ -148,7 +152,8 @@ containers_move(struct move *m, bool posix)
 			container_move(m, c);
 }
 
-/* The run that would call the move complete answers for the containers of all runs. */
+/* Report containers that were used on the old system after their handover. The run that would call
+ * the move complete checks those of all parts. */
 static void
 late_uses_tell(struct move *m)
 {
@@ -161,7 +166,7 @@ late_uses_tell(struct move *m)
 			container_late_use_tell(m, c);
 }
 
-/* A container may have been created during the run, or destroyed since its copy was begun. */
+/* Report containers that were created during the run, or destroyed since their copy was begun. */
 static void
 changes_tell(struct move *m)
 {

@@ -1,11 +1,15 @@
-/* `daos pool move` inside. Results are 0 or -DER_*, and the callee has reported an error. */
+/*
+ * What the files of `daos pool move` share (README.md). The ledger is a container that records the
+ * move's progress. To hand a copy over is to give it the label, owner and ACL of its source.
+ * Results are 0 or -DER_*, and a function reports its own error.
+ */
 #ifndef MOVER_MOVE_MOVE_H
 #define MOVER_MOVE_MOVE_H
 
 #include "mover/move/source.h"
 #include "mover/side.h"
 
-/* With the uuid of its source, the label of a copy until it is handed over. */
+/* Until a copy is handed over, its label is this prefix and the uuid of its source. */
 #define UNFINISHED_PREFIX "unfinished-move."
 
 enum outcome { MOVE_PENDING, MOVE_FAILED, MOVE_PLANNED, MOVE_VERIFIED, MOVE_HANDED_OVER };
@@ -19,7 +23,8 @@ struct move_cont {
 	enum outcome outcome;
 	bool has_layout;
 	uint64_t layout;
-	uint64_t bytes, differing_nr; /* written; entries that a dry run has found */
+	/* The bytes written; the entries that a dry run found to differ. */
+	uint64_t bytes, differing_nr;
 };
 
 struct ledger {
@@ -51,7 +56,7 @@ struct moving {
 	struct source_handle src;
 	struct source_info info; /* when it was opened */
 	daos_prop_t *props;      /* of the source */
-	struct fs_layout usual;  /* its defaults, if it is POSIX */
+	struct fs_layout usual;  /* the source's default layout, if it is a POSIX container */
 	bool is_live;    /* its snapshots cannot be mounted, so the move reads its present state */
 	struct side dst; /* the copy; t.opened: it is open */
 	json_t *record;  /* in the ledger */
@@ -82,7 +87,8 @@ int move_summary(struct move *m);
 
 /* --- ledger.c. Only ledger_open() reports errors. --- */
 
-/* Open the ledger of this move. Without one, a dry run finds no records, and others create it. */
+/* Open the ledger of this move. If there is none, a dry run finds no records, and any other run
+ * creates it. */
 int ledger_open(struct move *m);
 void ledger_close(struct ledger *l);
 /* Get the record of a source container, which is empty if there is none. */
@@ -123,7 +129,7 @@ void pool_attrs_move(struct move *m);
 
 /* --- files.c --- */
 
-/* It reports nothing. */
+/* Mount the source, or with an epoch its snapshot. It reports no error. */
 int source_mount(const struct moving *g, daos_epoch_t epoch, struct fs *ret);
 /* Make the copy of a POSIX container equal to a snapshot of the source, or with epoch 0 to its
  * present state, and verify it. A dry run counts the differences from the present state. */
@@ -131,7 +137,8 @@ int files_move(struct moving *g, daos_epoch_t epoch);
 
 /* --- strays.c --- */
 
-/* Fail if this indexed snapshot of a POSIX container has objects beside its files. */
+/* Fail if this snapshot of a POSIX container has objects that belong to no file. The snapshot must
+ * have an index of its objects. */
 int strays_find(struct moving *g, daos_epoch_t epoch);
 
 #endif

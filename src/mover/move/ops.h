@@ -1,7 +1,11 @@
 /*
- * The move's requests to the child, in the manner of ../remote/wire.h. They fail with -DER_*.
+ * The requests that `daos pool move` sends to the child process in the other system. As in
+ * ../remote/wire.h, each comment has "arguments -> results", and braces mark a list. They fail with
+ * -DER_*.
+ *
  * An *object* is a container, the epoch of a snapshot and an id. An *anchor* is the bytes of one of
- * the child's anchors, and a reply has "at its end" behind them.
+ * the child's listing anchors. In a reply, a flag follows them that tells whether the listing has
+ * ended.
  */
 #ifndef MOVER_MOVE_OPS_H
 #define MOVER_MOVE_OPS_H
@@ -34,7 +38,8 @@ enum move_op {
 /* A *value* is its length, and then its bytes, or a handle if they exceed WIRE_DATA_MAX. */
 #define MOVE_VALUE_MAX (1ULL << 32)
 
-/* The size of a record, a count and the extents. A single value has none. */
+/* Encode the extents of an iod: the size of a record, their count, and the extents. A single value
+ * has none. */
 static inline void
 move_wr_extents(struct codec_wr *wr, const daos_iod_t *iod)
 {
@@ -46,7 +51,7 @@ move_wr_extents(struct codec_wr *wr, const daos_iod_t *iod)
 		wire_write(wr, iod->iod_recxs[i].rx_idx, iod->iod_recxs[i].rx_nr);
 }
 
-/* iod_recxs has room for RECX_PAGE. */
+/* Decode them. iod_recxs must have room for RECX_PAGE extents. */
 static inline void
 move_rd_extents(struct codec_rd *rd, daos_iod_t *iod)
 {

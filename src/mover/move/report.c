@@ -1,4 +1,4 @@
-/* What a move tells its user. */
+/* The errors, notices and summary of `daos pool move`. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -33,7 +33,8 @@ move_is_stopped(const struct move *m)
 	return end_is_deferred() || remote_trouble(m->src_pool.remote) != NULL;
 }
 
-/* The summary says once why a run has stopped. A container of another part is that part's. */
+/* Errors after a stop are not shown, because the summary says once why the run has stopped. Those
+ * about a container of another part are left to that part. */
 int
 move_fail(struct move *m, struct move_cont *cont, int der, const char *fmt, ...)
 {

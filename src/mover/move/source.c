@@ -1,4 +1,7 @@
-/* The parent's side of the move's requests (ops.h). It believes no length that the child sends. */
+/*
+ * The mover's side of the requests that `daos pool move` sends to its child process (ops.h). It
+ * checks every length that the child sends.
+ */
 #include "mover/move/source.h"
 
 #include <errno.h>
@@ -243,7 +246,8 @@ object_call(const struct source_object *obj, const daos_key_t *dkey, const daos_
 	return c;
 }
 
-/* Send a request that ends with an anchor. With needed, that number precedes the reply's anchor. */
+/* Send a request that ends with an anchor. If `needed` is not NULL, it gets the number that
+ * precedes the anchor in the reply. */
 static int
 call_page(struct remote_call *c, uint32_t op, daos_anchor_t *anchor, uint64_t *needed)
 {

@@ -1,6 +1,7 @@
 /*
- * What a move asks of the other system, beyond mover/remote. Results are 0 or -DER_*, and
- * -DER_UNREACH if the link is broken.
+ * The calls by which `daos pool move` reads the old system, beyond those of ../remote. A child
+ * process makes them there. Results are 0 or -DER_*, and -DER_UNREACH if the link to the child is
+ * broken.
  */
 #ifndef MOVER_MOVE_SOURCE_H
 #define MOVER_MOVE_SOURCE_H
@@ -20,7 +21,7 @@ struct source_info {
 	uint64_t opened_hlc; /* changes whenever somebody opens the container */
 };
 
-/* Is the other system one of this product? */
+/* Does the other system run this project's software, and not the original DAOS? */
 static inline bool
 source_is_ours(const struct remote *r)
 {
@@ -40,12 +41,12 @@ int source_props(const struct source_handle *cont, const uint32_t *types, uint32
 int source_defaults(const struct source_handle *cont, dfs_attr_t *ret, struct fs_layout *ret_usual);
 /* attr_fetch() for a struct source_handle. */
 int source_attr_fetch(const void *handle, const char *name, d_iov_t *ret);
-/* indexed: its objects can be listed. */
+/* Take a snapshot. With `indexed`, its objects can be listed. */
 int source_snapshot_create(const struct source_handle *cont, bool indexed, daos_epoch_t *ret_epoch);
 int source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch);
 /* Does the mount of one of our systems use this object, although no entry has its id? */
 int source_object_is_internal(const struct fs *mount, daos_obj_id_t oid, bool *ret_is);
-/* cont must stay. */
+/* Return a source for the objects of a snapshot. cont must outlive it. */
 struct objects_source source_objects(const struct source_handle *cont, daos_epoch_t epoch);
 
 #endif

@@ -26,7 +26,8 @@ struct search {
 	char shown[STRAYS_SHOWN * (OID_TEXT_LEN + 2)];
 };
 
-/* The class stays out: the parts of a widened directory differ in nothing else. */
+/* The key by which an object is sought. It leaves out the class, because the parts of a widened
+ * directory differ in nothing else. */
 static uint64_t
 key_of(daos_obj_id_t oid)
 {
@@ -53,7 +54,8 @@ entry_look(const struct fs_level *l, struct fs_entry *e)
 	return rc == 0 && S_ISDIR(e->st.st_mode) ? FS_LATER : rc;
 }
 
-/* The roots are the superblock and the top directory. */
+/* Collect the objects that the tree names, and the two roots, which are the superblock and the top
+ * directory. */
 static int
 named_collect(struct search *s)
 {

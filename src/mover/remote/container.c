@@ -1,4 +1,7 @@
-/* Pools, containers and snapshots behind the child. */
+/*
+ * The mover's calls on the pools, containers and snapshots of another system. Each is a request to
+ * the child process there (README.md).
+ */
 #include <errno.h>
 #include <stdlib.h>
 

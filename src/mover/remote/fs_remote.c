@@ -1,6 +1,7 @@
 /*
- * A POSIX container behind the child. Each call is at most one round trip, and closing a node that
- * was not written is none. In a mount that is only read, opening a file also brings its beginning.
+ * The mover's back end (../fs.h) for a POSIX container in another system, which it reaches through
+ * a child process. Each call is at most one round trip, and closing a node that was not written is
+ * none. In a mount that is only read, opening a file also brings its beginning.
  */
 #include <assert.h>
 #include <errno.h>
@@ -18,8 +19,8 @@ static_assert((int)WIRE_NAMES_MAX <= (int)FS_PAGE_NR, "a reply fits a page");
 struct remote_node {
 	uint64_t handle;
 	bool writes;
-	bool listed;    /* to its end */
-	bool no_xattrs; /* for certain */
+	bool listed;    /* the directory has been listed to its end */
+	bool no_xattrs; /* it is known to have no extended attributes */
 	size_t head_len;
 	uint8_t head[];
 };
@@ -140,7 +141,8 @@ attrs_write(struct codec_wr *wr, const struct stat *st, int what)
 	codec_wr_u32(wr, dfs_flags_of(what));
 }
 
-/* The child creates the file with a mode of its own, and refuses what is unusual. */
+/* Store a whole file with one request if possible. The child creates the file with a mode of its
+ * own, and refuses what is unusual. */
 static int
 remote_store(const struct fs_node *dir, struct fs_file *f)
 {
@@ -159,7 +161,7 @@ remote_store(const struct fs_node *dir, struct fs_file *f)
 	return rc == 0 || rc == ETIMEDOUT ? rc : fs_store_in_steps(dir, f);
 }
 
-/* The child's user counts, and ids keep their numbers. */
+/* Fit the owner to what the child's user can give a file. Ids keep their numbers. */
 static void
 remote_fit_owner(const struct fs *fs, struct stat *st)
 {
@@ -384,7 +386,7 @@ remote_sync(const struct fs_node *file)
 	return child_has(file->fs, WIRE_CAP_OURS) ? 0 : node_ask(file, WIRE_SYNC, (), ());
 }
 
-/* Each name of a list has its end, and fits an entry's. */
+/* Does each name of the list end with a zero byte, within XATTR_NAME_MAX bytes? */
 static bool
 names_are_valid(const char *names, size_t len)
 {
@@ -394,7 +396,7 @@ names_are_valid(const char *names, size_t len)
 	return true;
 }
 
-/* name NULL: the list of names. */
+/* Get an extended attribute, or the list of names if `name` is NULL. */
 static int
 remote_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
@@ -491,7 +493,7 @@ remote_protection(const struct fs_node *node, uint32_t *ret_flags)
 	return node_ask(node, WIRE_PROTECTION, (), (ret_flags));
 }
 
-/* The group and the ACL stay behind: their names belong to this system. */
+/* The group and the ACL are not sent, because their names belong to this system. */
 int
 remote_cont_create(struct remote *r, uint64_t pool, const char *label, const dfs_attr_t *attr,
 		   uuid_t ret_uuid)

@@ -24,9 +24,9 @@
 #include "runtime/os_clock.h"
 
 enum {
-	TICK_NR = 8,                  /* in the time after which a silent session is given up */
-	LOGINS_MAX = 6,               /* at once; by default, sshd begins to refuse at ten */
-	BULK_BYTES = 16 << 10,        /* a call with less data stays in the first session */
+	TICK_NR = 8,           /* ticks in the time after which a silent session is given up */
+	LOGINS_MAX = 6,        /* logins at once; by default, sshd begins to refuse at ten */
+	BULK_BYTES = 16 << 10, /* a call with less data stays in the first session */
 	SESSION_LOAD_BYTES = 4 << 20, /* further calls wait for the sessions that are joining */
 	TRIP_MS_PER_SESSION = 5,      /* 2 MiB in this time are about what one ssh can encrypt */
 	NEAR_TRIP_MS = 10,            /* a shorter round trip gets one session */
@@ -126,7 +126,8 @@ joining_nr(const struct remote *r)
 	return nr;
 }
 
-/* The second session goes alone, so that a server which wants a password sees only one attempt. */
+/* Start the further sessions that are wanted. The second session starts alone, so that a server
+ * which wants a password sees only one attempt. */
 static void
 sessions_start(struct remote *r)
 {
@@ -177,7 +178,8 @@ calls_assign(struct remote *r)
 	}
 }
 
-/* Silence is counted in ticks, so the time for which this process was stopped does not count. */
+/* Ping a session, and return why it is given up, or NULL. Silence is counted in ticks, so the time
+ * for which this process was stopped does not count. */
 static const char *
 session_tick(struct remote *r, struct session *s)
 {
@@ -229,8 +231,8 @@ sessions_serve(struct remote *r, uint64_t *tick_ms, const char **ret_why)
 	return NULL;
 }
 
-/* The child ends only after all its sessions, so the first one is closed last. broken is NULL if
- * a caller has ended the link. */
+/* End all sessions, and fail all calls. The child ends only after all its sessions, so the first
+ * one is closed last. `broken` is NULL if a caller has ended the link. */
 static void
 link_break(struct remote *r, struct session *broken, const char *why)
 {

@@ -30,14 +30,16 @@ struct remote_pipes {
  * Close *ret in every case. Returns an errno value. */
 int remote_attach(const char *host, struct remote_pipes pipes, uint32_t timeout_s,
 		  struct remote **ret);
-/* How the link's thread starts a further session, which must lead a process group. */
+/* How to start a further session, which is another login to the same host. The process that spawn()
+ * starts must lead a process group. */
 struct remote_login {
 	int (*spawn)(const struct mover *mover, char *host, bool is_further,
 		     struct remote_pipes *ret);
 	const struct mover *mover;
 	uint32_t session_max; /* with the first; at most WIRE_SESSIONS_MAX */
 };
-/* Measure the delay, and start as many sessions in the background as it calls for. */
+/* Measure the link's latency, and start as many further sessions in the background as that calls
+ * for. */
 void remote_sessions_add(struct remote *r, struct remote_login login);
 /* End the child, which releases its handles. No call may be under way. r may be NULL. */
 void remote_close(struct remote *r);
@@ -45,7 +47,8 @@ void remote_close(struct remote *r);
 const char *remote_trouble(const struct remote *r);
 const struct wire_hello *remote_hello(const struct remote *r);
 
-/* One request. Any thread or lane may make it; the other lanes run while it waits. */
+/* One request. Any thread or coroutine may make it, and the thread's other coroutines run while it
+ * waits. */
 struct remote_call {
 	struct codec_wr args;
 	const void *data; /* follows the arguments */
@@ -75,7 +78,8 @@ struct remote_call {
 int remote_call(struct remote_call *c, uint32_t op);
 /* Free the reply, and return rc. If that is 0 but the reply is malformed, the link breaks. */
 int remote_call_end(struct remote_call *c, int rc);
-/* All three, with the arguments and the pointers to the results in parentheses. */
+/* Build a request, send it and decode its reply. The arguments, and the pointers to the results,
+ * are lists in parentheses. */
 #define remote_ask(r, op, arguments, results)                                                      \
 	({                                                                                         \
 		struct remote_call c_ = remote_call_of(r, WIRE_LIST_OF arguments);                 \
@@ -109,10 +113,11 @@ int remote_snapshot_destroy(struct remote *r, uint64_t cont, daos_epoch_t epoch)
 /* Create a POSIX container with the classes, chunk size and numeric properties of attr. */
 int remote_cont_create(struct remote *r, uint64_t pool, const char *label, const dfs_attr_t *attr,
 		       uuid_t ret_uuid);
-/* Mount a container, or with an epoch its snapshot. checks: of permissions, if the child can. */
+/* Mount a container, or with an epoch its snapshot. With `checks`, the child checks permissions if
+ * it can. */
 int remote_mount(struct remote *r, uint64_t cont, const uuid_t uuid, int access, daos_epoch_t epoch,
 		 bool checks, struct fs *ret);
-/* Accepts any other file system, and one that is not mounted. */
+/* Unmount it. This accepts any other kind of file system, and one that is not mounted. */
 void remote_unmount(struct fs *fs);
 /* Get the flags of chattr. ENOSYS: that system has none. */
 int remote_protection(const struct fs_node *node, uint32_t *ret_flags);

@@ -1,6 +1,6 @@
 /*
- * The bytes of one session. Nothing that arrives is trusted: the first byte that does not fit the
- * protocol breaks the session.
+ * Sending and receiving on one session, which is one login to the child process's host. Nothing
+ * that arrives is trusted: the first byte that does not fit the protocol breaks the session.
  */
 #include "mover/remote/session.h"
 
@@ -39,7 +39,7 @@ session_add(struct session *s, struct remote_call *c)
 	list_push_back(&s->sending, &c->link);
 }
 
-/* --- the child's own words --- */
+/* --- the last line that the child has printed, for an error message --- */
 
 static void
 words_add(struct session *s, const uint8_t *bytes, size_t nr)
@@ -56,7 +56,8 @@ words_add(struct session *s, const uint8_t *bytes, size_t nr)
 	}
 }
 
-/* False: nothing more is there now. */
+/* Read what the child has printed on its standard error. Returns false if nothing more is there
+ * now. */
 static bool
 words_read(struct session *s)
 {
@@ -116,7 +117,8 @@ calls_send(struct session *s)
 	return NULL;
 }
 
-/* Replies come nearly in the order of their requests, so the search is short. */
+/* Find the call to which a reply's header belongs. Replies come nearly in the order of their
+ * requests, so the search is short. */
 static const char *
 reply_begin(struct session *s)
 {
@@ -198,7 +200,8 @@ replies_read(struct session *s)
 	return bytes_take(s, s->buf + blank_nr, (size_t)nr - blank_nr);
 }
 
-/* After a failure to send, what the child has printed still says why. */
+/* A failure to send does not end the session at once, because what the child has printed still says
+ * why. */
 void
 session_send(struct session *s, struct pollfd fds[SESSION_FDS])
 {

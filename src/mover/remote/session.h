@@ -9,7 +9,7 @@
 #define MALFORMED "its reply is malformed"
 
 enum {
-	LINE_BYTES = 200, /* of the child's own words in a message */
+	LINE_BYTES = 200, /* the longest line of the child's that a message quotes */
 	READ_BYTES = 64 << 10,
 	SESSION_FDS = 3,
 };
@@ -20,13 +20,15 @@ struct session {
 	enum { SESSION_UNUSED, SESSION_JOINING, SESSION_READY } state;
 	bool cannot_send;
 	uint32_t silent_nr;  /* ticks since its last byte */
-	uint64_t load_bytes; /* of the data of its calls */
+	uint64_t load_bytes; /* the bytes of data that its calls send and expect */
 
+	/* The calls that have yet to be sent, and those that wait for their replies. */
 	struct list sending, sent;
 	size_t sent_bytes; /* of the first call in `sending` */
-	bool greeted;      /* the magic has come */
+	bool greeted;      /* WIRE_MAGIC has arrived */
 	uint8_t head[WIRE_HEADER_BYTES];
 	size_t got_bytes; /* of the magic, of head, or of the body of `filling` */
+	/* The call whose reply is being read. */
 	struct remote_call *filling;
 	size_t body_bytes;
 	char words[LINE_BYTES]; /* the last line of the child's standard error */
@@ -39,7 +41,8 @@ void session_init(struct session *s, struct remote_pipes pipes);
 void session_add(struct session *s, struct remote_call *c);
 /* Send what the pipe takes, and fill in what to wait for. */
 void session_send(struct session *s, struct pollfd fds[SESSION_FDS]);
-/* Read what poll() has found. Returns why the session has broken, "" for its end, or NULL. */
+/* Read what poll() has found. Returns NULL while the session works, "" if it has ended, and
+ * otherwise why it has broken. */
 const char *session_receive(struct session *s, const struct pollfd fds[SESSION_FDS]);
 /* Close the pipes, and wait for the remote shell. Returns the status of waitpid(), or -1. */
 int session_end(struct session *s, bool kills);

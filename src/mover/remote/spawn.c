@@ -1,4 +1,7 @@
-/* From an address and the options to a running child. */
+/*
+ * Starting the child process for an address HOST:daos://..., through the remote shell that the
+ * options name.
+ */
 #include <errno.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -27,7 +30,8 @@ remote_url(const char *text)
 	return mark != NULL && memchr(text, '/', (size_t)(mark - text)) == NULL ? mark + 1 : NULL;
 }
 
-/* The remote shell must not take the host for an option. It wants IPv6 without brackets. */
+/* Take the host out of an address, without the brackets of IPv6, which the remote shell does not
+ * want. Returns false for a host that the remote shell could take for an option. */
 static bool
 host_parse(const char *address, char host[HOST_SIZE])
 {
@@ -51,7 +55,8 @@ setting(const char *option, const char *variable, const char *otherwise)
 	return value != NULL && value[strspn(value, " \t")] != '\0' ? value : otherwise;
 }
 
-/* Sockets, because a write to a pipe whose reader is gone would raise SIGPIPE. */
+/* Start a shell with its three standard descriptors connected to us. They are sockets, because a
+ * write to a pipe whose reader is gone would raise SIGPIPE. */
 static int
 shell_spawn(char *const argv[], short flags, struct remote_pipes *ret)
 {
@@ -109,9 +114,13 @@ askpass_get(void)
 	return known;
 }
 
-/* A further session must not ask the user anything, so it gets no terminal. ssh would then try
- * empty passwords, which can lock the account. Inside a script it lacks BatchMode, but with a
- * DISPLAY it runs the askpass program. */
+/*
+ * Start the child through the remote shell.
+ *
+ * A further session must not ask the user anything, so it gets no terminal. ssh would then try
+ * empty passwords, which can lock the account, so it gets BatchMode. An ssh inside a script lacks
+ * that option, but with a DISPLAY it runs the askpass program, which ends it.
+ */
 static int
 child_spawn(const struct mover *mover, char *host, bool is_further, struct remote_pipes *ret)
 {
@@ -138,7 +147,7 @@ child_spawn(const struct mover *mover, char *host, bool is_further, struct remot
 	return rc;
 }
 
-/* *value stays as it is if the variable is empty. */
+/* Read a number from the environment. *value stays as it is if the variable is unset or empty. */
 static int
 variable_take(struct ui *ui, const char *name, uint32_t max, uint32_t *value)
 {
@@ -155,8 +164,8 @@ variable_take(struct ui *ui, const char *name, uint32_t max, uint32_t *value)
 	return 0;
 }
 
-/* The parts of a command share the sessions. Their logins could otherwise crowd out another part's
- * first one, which has no fall-back. */
+/* How many sessions each part of a command may have. The parts share one limit, because their
+ * logins could otherwise crowd out the first login of another part, which cannot do without it. */
 static uint32_t
 sessions_default(uint32_t part_nr)
 {

@@ -1,4 +1,4 @@
-/* The encodings that the mover and its child share. */
+/* The encodings that the mover and its child process in another system share (wire.h). */
 #include "base/time_units.h"
 #include "mover/remote/wire.h"
 

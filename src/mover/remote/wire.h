@@ -1,4 +1,7 @@
-/* The protocol between the mover and its child. README.md describes it. */
+/*
+ * The protocol between the mover and its child process, which works in another system. README.md
+ * describes it.
+ */
 #ifndef MOVER_REMOTE_WIRE_H
 #define MOVER_REMOTE_WIRE_H
 
@@ -16,7 +19,7 @@ enum {
 	WIRE_HEADER_BYTES = 12,
 	WIRE_DATA_MAX = 8 << 20,
 	WIRE_BODY_MAX = WIRE_DATA_MAX + (64 << 10),
-	WIRE_HEAD_BYTES = 64 << 10, /* of a file, in the reply to WIRE_OPEN */
+	WIRE_HEAD_BYTES = 64 << 10, /* the first bytes of a file that the reply to WIRE_OPEN has */
 	WIRE_NAMES_MAX = 128,       /* in one reply to WIRE_LIST */
 	WIRE_GROUPS_MAX = 1024,
 	WIRE_PROPS_MAX = 64,
@@ -24,7 +27,9 @@ enum {
 	WIRE_SESSIONS_MAX = 12,
 };
 
-/* Arguments -> results. Handles and numbers have 64 bits, and flags, modes and counts 32. */
+/* The operations. Each comment has "arguments -> results", and braces mark a list. A node is the
+ * handle of an open file or directory. Handles and numbers have 64 bits, and flags, modes and
+ * counts 32. */
 enum wire_op {
 	WIRE_HELLO =
 	    1,        /* version, perhaps the seconds of silence that end it -> struct wire_hello */
@@ -90,9 +95,9 @@ enum wire_cap {
 	WIRE_CAP_OURS = 1, /* they are this project's, and libdfs can check permissions */
 	WIRE_CAP_HARD_LINKS = 2,
 	WIRE_CAP_SPECIAL = 4, /* FIFOs, sockets and devices */
-	WIRE_CAP_HOLES = 8,   /* it may find them */
+	WIRE_CAP_HOLES = 8,   /* the child may be able to find holes */
 	WIRE_CAP_READ_SPARSE = 16,
-	WIRE_CAP_CHARGES = 32, /* a creation may end with the uid for whom the entry counts */
+	WIRE_CAP_CHARGES = 32, /* a request to create may end with the uid whose quota is charged */
 };
 
 /* code: the operation of a request, or the status of a reply. */
@@ -111,7 +116,8 @@ void wire_header_encode(struct wire_header h, uint8_t bytes[WIRE_HEADER_BYTES]);
 /* False: the body is too long. */
 bool wire_header_decode(const uint8_t bytes[WIRE_HEADER_BYTES], struct wire_header *ret);
 
-/* The readers fail the codec unless the value is one that a file system can have. */
+/* Encode and decode. The readers put the codec into its error state unless the value is one that a
+ * file system can have. */
 void wire_wr_hello(struct codec_wr *wr, const struct wire_hello *hello);
 void wire_rd_hello(struct codec_rd *rd, struct wire_hello *ret);
 void wire_wr_stat(struct codec_wr *wr, const struct stat *st, daos_obj_id_t oid);
@@ -146,7 +152,7 @@ void wire_rd_value(struct codec_rd *rd, enum wire_type type, void *to, size_t si
 #define WIRE_2(f, io, v, ...) f(io, v) __VA_OPT__(f(io, __VA_ARGS__))
 #define WIRE_LIST_OF(...)     __VA_ARGS__
 
-/* The other properties of a container hold pointers. */
+/* Is this property of a container a plain number? The others hold pointers. */
 static inline bool
 wire_prop_is_number(uint32_t type)
 {

@@ -1,4 +1,7 @@
-/* Where a bucket is, and the keys for it, by the variables and files of AWS's tools. */
+/*
+ * Finding a bucket's endpoint and its access keys, from the environment variables and configuration
+ * files that AWS's tools use.
+ */
 #ifndef MOVER_S3_CONFIG_H
 #define MOVER_S3_CONFIG_H
 
@@ -30,9 +33,10 @@ struct s3_credentials {
 char *endpoint_read(const char *bucket, struct s3_endpoint *ret);
 char *credentials_read(struct s3_credentials *ret);
 
-/* --- profile.c, for those two --- */
+/* --- profile.c: what those two functions share --- */
 
-/* A section is an object of strings, and of objects for the groups of indented settings. */
+/* A profile of the AWS files. Each section is a JSON object of strings, and of objects for the
+ * groups of indented settings. */
 struct profile {
 	const char *name;
 	json_t *config, *credentials; /* the sections of the two files */
@@ -52,7 +56,8 @@ json_t *profile_section(const struct profile *p, const char *kind, const char *n
 const char *setting_get(const char *variable, const json_t *section, const char *name);
 /* Copy a value, which may be NULL. If it does not fit, record an error that calls it `what`. */
 void setting_copy(struct profile *p, const char *what, const char *value, char *to, size_t size);
-/* Add the words of a text as names, by a shell's rules for quotes. False: a quote is open. */
+/* Split a text into words by a shell's rules for quotes, and add each as a name to `words`. Returns
+ * false if a quote is not closed. */
 bool words_split(const char *text, struct pairs *words);
 
 #endif

@@ -27,7 +27,8 @@ static const struct source process = {
     "the output of credential_process",
     .names = {"AccessKeyId", "SecretAccessKey", NULL, "SessionToken"}};
 
-/* The fields belong together, so they come from one place. */
+/* Take the keys from one source, and return whether it has any. The fields belong together, so they
+ * all come from that source. */
 static bool
 keys_take(struct profile *p, const struct source *s, const json_t *section,
 	  struct s3_credentials *c)
@@ -46,7 +47,7 @@ keys_take(struct profile *p, const struct source *s, const json_t *section,
 	return v[ID] != NULL;
 }
 
-/* No shell runs the words. errno. */
+/* Start a command without a shell, with a pipe from its output. Returns an errno. */
 static int
 process_start(const struct pairs *words, pid_t *ret_pid, int *ret_output)
 {

@@ -20,7 +20,8 @@ is_on(const char *variable, const json_t *section, const char *name)
 	return strcasecmp(or_empty(setting_get(variable, section, name)), "true") == 0;
 }
 
-/* NULL: Amazon's. Only a plugin of the aws command reads the last place. */
+/* Find the URL of the endpoint, or return NULL for Amazon's. The last place that it tries is one
+ * that only a plugin of the aws command reads. */
 static const char *
 url_find(struct profile *p)
 {
@@ -66,7 +67,8 @@ amazon_url(const struct profile *p, const char *region, struct text *url)
 						   : "com");
 }
 
-/* An address cannot take the bucket's name, and certificates do not cover a name with a dot. */
+/* Fill the endpoint from a URL. With in_host, the bucket's name goes into the host name, unless the
+ * host is an IP address, or TLS is used and the name has a dot, which certificates do not cover. */
 static void
 url_take(struct profile *p, const char *url, const char *bucket, bool in_host,
 	 struct s3_endpoint *e)

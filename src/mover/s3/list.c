@@ -126,7 +126,7 @@ page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const struct 
 	return rc;
 }
 
-/* A page can be empty before the end. */
+/* Return 0 if the listing has a key, and ENOENT if not. A page can be empty before the end. */
 static int
 first_key_find(struct s3 *s3, struct listing l)
 {
@@ -141,8 +141,9 @@ first_key_find(struct s3 *s3, struct listing l)
 	return rc;
 }
 
-/* In a bucket with versions, MinIO goes on listing a common prefix whose objects are deleted. Some
- * policies allow only listings with a delimiter, however. */
+/* It first lists without a delimiter, because in a bucket with versions, MinIO goes on listing a
+ * common prefix whose objects are deleted. Some policies allow only listings with a delimiter, so
+ * such a listing follows a refusal. */
 int
 prefix_probe(struct s3 *s3, const char *prefix, bool is_first)
 {
@@ -172,7 +173,8 @@ key_is_used(struct s3 *s3, const char *key)
 
 /* --- the index --- */
 
-/* It does not change, so the threads share it without a lock. */
+/* All keys below one directory. An index does not change, so the threads share it without a
+ * lock. */
 struct index {
 	_Atomic uint32_t ref_nr;
 	size_t prefix_len;
@@ -212,7 +214,8 @@ index_has(const struct s3_node *dir, const char *name)
 	return idx < dir->end && strcmp(rest_at(dir, idx), name) == 0;
 }
 
-/* A prefix alone proves nothing: the server may have left out what is below it. */
+/* Does the index have keys below the directory? A prefix alone proves nothing, because the server
+ * may have left out what is below it. */
 static bool
 has_entries(const struct s3_node *dir)
 {
@@ -246,7 +249,8 @@ listed_cmp(const void *a, const void *b)
 	return strcmp(((const struct listed *)a)->rest, ((const struct listed *)b)->rest);
 }
 
-/* After a refusal, the listing with a delimiter tells what matters. */
+/* A refusal is no error here. The directory is then listed with a delimiter, which meets the error
+ * again if it matters. */
 int
 index_take(struct s3 *s3, const struct s3_node *parent, struct s3_node *dir)
 {
@@ -284,7 +288,7 @@ struct lister {
 	uint32_t nr;
 };
 
-/* The marker of a folder, or an object of ours that describes another. */
+/* Is this key no entry, but the marker of a folder, or an object of ours that describes another? */
 static bool
 is_auxiliary(const struct listed *l)
 {
@@ -344,7 +348,8 @@ entry_refuse(struct fs_entry *e)
 	e->name[len + 1] = '\0';
 }
 
-/* EEXIST: the name of the directory is also that of an object. ENOTDIR: it has no objects. */
+/* Check a subdirectory that a listing has shown. Returns EEXIST if its name is also that of an
+ * object, and ENOTDIR if it has no objects. */
 static int
 subdir_check(const struct fs_node *dir, const char *name, char key[KEY_SIZE], struct s3_head *head)
 {
@@ -365,7 +370,8 @@ subdir_check(const struct fs_node *dir, const char *name, char key[KEY_SIZE], st
 	return rc;
 }
 
-/* Find the name behind a hash, and take away the name of what does not exist. */
+/* Check one entry of a page. A hashed name is replaced by the real one, and the name of an entry
+ * that does not exist is emptied. */
 static int
 entry_check(void *arg, uint32_t lane, uint64_t idx)
 {

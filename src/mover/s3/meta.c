@@ -34,8 +34,9 @@ name_is_reserved(const char *name)
 	       strncmp(name, XATTRS_PREFIX, strlen(XATTRS_PREFIX)) == 0;
 }
 
-/* Keys are UTF-8 and travel in XML. Some servers take a backslash for a slash, and trim spaces
- * before they look for "..". Our gateway refuses the names of its own directories. */
+/* Keys are UTF-8 and travel in XML, which rules out control characters. Some servers take a
+ * backslash for a slash, and trim spaces before they look for "..". Our gateway refuses the names
+ * of its own directories. */
 bool
 name_is_hashed(const char *name)
 {
@@ -91,7 +92,7 @@ key_of_xattrs(const char *key, char ret[KEY_SIZE])
 
 /* --- reading --- */
 
-/* What an object gets that another program has written. */
+/* The defaults are what an object gets that another program has written. */
 void
 head_begin(const struct s3 *s3, struct s3_head *head)
 {
@@ -154,7 +155,8 @@ name_take(struct s3_head *head, const char *text)
 	       (size_t)snprintf(head->name, sizeof(head->name), "%s", name) <= NAME_MAX;
 }
 
-/* rclone writes a whole mode in octal and s3fs in decimal. Set-id bits are not taken over. */
+/* Take the mode that another program has stored. rclone writes a whole mode in octal, and s3fs in
+ * decimal. Set-id bits are not taken over. */
 static void
 foreign_mode_take(struct s3_head *head, const char *text)
 {
@@ -194,7 +196,7 @@ time_parse(const char *text, struct timespec *ret)
 	return true;
 }
 
-/* A date, or seconds since 1970. */
+/* Take the time that another program has stored, as a date or as seconds since 1970. */
 static bool
 foreign_mtime_take(struct stat *st, const char *text)
 {

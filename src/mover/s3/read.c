@@ -1,4 +1,4 @@
-/* A bucket as struct fs_ops. */
+/* The mover's back end (../fs.h) for a bucket: its struct fs_ops, and the operations that read. */
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/limits.h>
@@ -14,7 +14,8 @@ enum { FETCHED_BYTES_PER_THREAD = 16 << 20, ROOM_WAIT_NS = MS_NS, READ_BYTES = 8
 
 /* --- objects --- */
 
-/* Two versions of a file with hard links must not pass for one inode. */
+/* Mix the size and time into the device number of an object, so that two versions of a file with
+ * hard links do not pass for one inode. */
 static dev_t
 version_dev(dev_t stored, const struct stat *st)
 {
@@ -52,7 +53,8 @@ object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 	return object_read(s3, key, "", (struct fs_range){0}, ret);
 }
 
-/* Another program may have stored as it is a name that we would hash. */
+/* A name that we would hash is first tried as it is, because another program may have stored it
+ * so. */
 int
 key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE])
 {
@@ -144,7 +146,8 @@ bucket_describe(const struct fs_node *node)
 				       h->is_ours, h->is_later};
 }
 
-/* A directory of another program takes no request. */
+/* Prepare a directory for the walk. If its index shows that another program has written it, its
+ * attributes take no request. */
 static int
 bucket_enter(const struct fs_node *parent, struct fs_node *dir, bool recorded)
 {
@@ -195,8 +198,14 @@ bucket_open(const struct fs_node *dir, const char *name, int flags, struct fs_no
 	return rc;
 }
 
-/* The size may be out of date. After any refusal, the request for the head tells what matters. The
- * lanes that hold data wait for nothing that holds none, so room always comes. */
+/*
+ * Fetch an object's attributes and data with one request. `size` comes from a listing, and may be
+ * out of date. After any refusal, the caller's request for the attributes alone meets the error
+ * again if it matters.
+ *
+ * It waits while too much fetched data is in memory. The lanes that hold data never wait for one
+ * that holds none, so the wait ends.
+ */
 static int
 data_fetch(struct s3 *s3, struct s3_node *n, uint64_t size)
 {
@@ -311,7 +320,7 @@ bucket_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 
 /* --- data and attributes --- */
 
-/* ESTALE: the object was replaced since it was opened. */
+/* Returns ESTALE if the object was replaced since it was opened. */
 static int
 bucket_read(const struct fs_node *file, struct fs_range range)
 {
@@ -343,7 +352,7 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 	return rc == 0 && r.received_bytes < range.len ? ENODATA : rc;
 }
 
-/* name NULL: the node is the open link. */
+/* If `name` is NULL, the node itself is the link. */
 static int
 bucket_read_link(const struct fs_node *node, const char *name, char target[PATH_MAX])
 {

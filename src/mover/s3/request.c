@@ -6,8 +6,8 @@
  * libcurl that we support. The signature covers a hash of the body, so the server detects damage.
  * An upload also has Content-MD5, which Object Lock demands and which every server knows.
  *
- * Each thread has one multi handle, which keeps its connections. One of the waiting lanes drives
- * it.
+ * Each thread has one multi handle, which keeps its connections. One of its waiting coroutines
+ * drives it.
  */
 #include <ctype.h>
 #include <curl/curl.h>
@@ -96,7 +96,8 @@ window_move(struct attempt *a, uint64_t off)
 	return rc;
 }
 
-/* The hashes go before the body, so a body that exceeds its window is read twice. */
+/* Add the hashes of the body to the headers. They are sent before the body, so a body that exceeds
+ * its window is read twice. */
 static int
 hashes_add(struct attempt *a, struct pairs *headers)
 {
@@ -156,7 +157,8 @@ headers_make(struct s3 *s3, struct attempt *a, const char *path)
 
 /* --- one attempt --- */
 
-/* Reading may yield, which no callback of libcurl may do. */
+/* Give libcurl the next bytes of the body. If they are not in the buffer, it pauses the transfer,
+ * because reading them may yield, which no callback of libcurl may do. */
 static size_t
 body_give(char *buf, size_t size, size_t nr, void *arg)
 {
@@ -173,7 +175,8 @@ body_give(char *buf, size_t size, size_t nr, void *arg)
 	return len;
 }
 
-/* Meanwhile another lane drives the transfers, and may end this one. */
+/* Read the next part of the body into the buffer. Meanwhile another lane drives the transfers, and
+ * may end this one. */
 static int
 body_refill(struct attempt *a)
 {
@@ -234,7 +237,8 @@ header_take(char *buf, size_t size, size_t nr, void *arg)
 	return size * nr;
 }
 
-/* A server that joins the parts of an upload sends only a space now and then. */
+/* Abort a transfer after SILENCE_SECONDS without any byte. A minimum rate would not do, because a
+ * server that joins the parts of an upload sends only a space now and then. */
 static int
 silence_check(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
 {
@@ -454,8 +458,9 @@ refusal_errno(long status, const char *code)
 	return EIO;
 }
 
-/* EAGAIN: another attempt may succeed. A copy can fail after its status 200 has been sent, and
- * meanwhile the server sends spaces, even before the declaration. */
+/* Turn the outcome of an attempt into an errno. EAGAIN means that another attempt may succeed. A
+ * copy can fail after its status 200 has been sent, and meanwhile the server sends spaces, even
+ * before the XML declaration. */
 static int
 attempt_judge(struct attempt *a)
 {
@@ -521,7 +526,8 @@ attempt_describe(const struct s3 *s3, const struct attempt *a, char *text, size_
 		*text = (char)(iscntrl((uint8_t)*text) ? ' ' : *text);
 }
 
-/* A directory stands for its own object and for its listing. */
+/* A hash of the name that a request is about. The requests for a directory's own object and for its
+ * listing both get that of the directory. */
 static uint64_t
 subject_hash(const struct s3_request *r)
 {
@@ -600,8 +606,8 @@ keys_reread_locked(struct s3 *s3, char **why)
 	return true;
 }
 
-/* The server has refused the attempt's keys. Afterwards there are newer ones, or keys_lost is set.
- */
+/* Get newer keys after the server has refused those of the attempt. If there are none, keys_lost is
+ * set. */
 static void
 keys_renew(struct s3 *s3, const struct attempt *a, bool gives_up)
 {
@@ -656,7 +662,9 @@ is_throttled(const struct s3_request *r)
 	return r->status == 429 || r->status == 503;
 }
 
-/* A request that reads its body from this bucket would wait for its own place. */
+/* Make one attempt within the window, which limits the requests in flight after the server has
+ * throttled some. A request that reads its body from this bucket takes no place in the window,
+ * because its reads would wait for that place. */
 static int
 attempt_in_window(struct s3 *s3, struct attempt *a)
 {
@@ -699,7 +707,8 @@ attempt_in_window(struct s3 *s3, struct attempt *a)
 	return rc;
 }
 
-/* An attempt with keys that have expired does not count. */
+/* Make one attempt, and repeat it with new keys if they have expired. Those repetitions do not
+ * count as attempts. */
 static int
 attempt_with_keys(struct s3 *s3, struct s3_request *r, struct attempt *a)
 {

@@ -3,7 +3,8 @@
  *
  * The manifest of a state names the version of each object, which needs no listing. MinIO does not
  * list the versions below a key that was ever an object's. If the manifest names none, or the
- * bucket is a copy with other ids, the newest version counts that is not newer than the state.
+ * bucket is a copy with other ids, the mover takes the newest version that is not newer than the
+ * state.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -141,8 +142,13 @@ version_is_lasting(const char *version)
 	return version[0] != '\0' && strcmp(version, NULL_VERSION) != 0;
 }
 
-/* An object from the time before versioning was enabled is replaced once it is suspended. A state
- * from those times is replaced as well, so it never meets such an object. */
+/*
+ * Set head->is_later if an object with the null version is newer than the shown state.
+ *
+ * An object from the time before versioning was enabled has that version, and is replaced by a
+ * write while versioning is suspended. A state from those times is replaced as well, so it never
+ * meets such an object.
+ */
 static int
 null_version_judge(struct s3 *s3, const char *key, struct s3_head *head)
 {
@@ -293,7 +299,8 @@ struct reading {
 	void *arg;
 };
 
-/* A version can expire meanwhile, and a longer one is not the file that the caller means. */
+/* Read one version and pass it on. It is skipped if it has expired meanwhile, or is too long to be
+ * the file that the caller means. */
 static int
 version_read(void *arg, uint32_t lane, uint64_t idx)
 {

@@ -44,7 +44,7 @@ struct upload {
 	char (*etags)[ETAG_SIZE];
 };
 
-/* The request makes the object appear. */
+/* Finish the request that makes the object appear, and note the object's version. */
 static int
 version_note(const struct upload *u, struct s3_request *r, int rc)
 {
@@ -54,8 +54,9 @@ version_note(const struct upload *u, struct s3_request *r, int rc)
 	return rc;
 }
 
-/* While versioning is suspended, MinIO answers a copy of an object onto itself by changing the
- * metadata of its last version, which an earlier state of the backup still needs. */
+/* Name the older version as the source of a copy on the server. While versioning is suspended, the
+ * object must not be copied onto itself as a whole. MinIO would then change the metadata of its
+ * last version, which an earlier state of the backup still needs. */
 static void
 older_name(struct upload *u, const struct fs_node *older)
 {
@@ -68,7 +69,8 @@ older_name(struct upload *u, const struct fs_node *older)
 			  version_is_lasting(head->version) && !s3_has_versions(older->fs);
 }
 
-/* Another lane may have replaced the older version since the caller looked at it. */
+/* Use the older version if it is still the one that the patch describes. Another lane may have
+ * replaced it since the caller looked at it. */
 static int
 older_open(struct upload *u, const struct fs_patch *patch)
 {
@@ -213,7 +215,7 @@ parts_abort(const struct upload *u, const char *id)
 	s3_request_run(u->s3, &r);
 }
 
-/* The parts that a killed run has sent take space until their upload is aborted. */
+/* Abort the uploads of this key that a killed run has left. Their parts take space until then. */
 static void
 leftovers_abort(const struct upload *u)
 {
@@ -247,7 +249,8 @@ parts_begin(struct upload *u)
 	return rc;
 }
 
-/* If the answer is lost, the next attempt finds the object in place of the upload. */
+/* Join the parts. If the answer is lost, the next attempt finds the object in place of the upload,
+ * and recognizes it by its mark. */
 static int
 parts_complete(const struct upload *u)
 {
@@ -370,7 +373,8 @@ bucket_store(const struct fs_node *dir, struct fs_file *f)
 
 /* --- names --- */
 
-/* A hashed name is stored at once, because a listing needs it. A new file is not open. */
+/* A directory with a hashed name gets its object at once, because a listing needs that for the real
+ * name. A new file is not opened. */
 int
 bucket_create(const struct fs_node *dir, const char *name, const struct fs_new *what,
 	      struct fs_node *ret)
@@ -419,7 +423,8 @@ bucket_unlink(const struct fs_node *dir, const char *name)
 	return rc;
 }
 
-/* Only our own objects, and the marker of a folder that other programs make, may be left. */
+/* Delete one key of a directory that is being removed. Only our own objects, and the marker of a
+ * folder that other programs make, may be left in it. */
 static int
 remnant_delete(void *arg, const struct listed *l)
 {

@@ -37,7 +37,8 @@ is_one_request(const struct transfer *t)
 	return bytes <= IL_APPEND_BYTES && page_nr <= IL_APPEND_PAGES;
 }
 
-/* The append must not come between the requests of one that the kernel has divided. */
+/* Ask dfuse for a turn among the file's appends. This append must not come between the requests of
+ * one that the kernel has divided. */
 static void
 turn_take(const struct append *a, struct il_write *w)
 {
@@ -63,7 +64,8 @@ write_run(void *arg)
 	return 0;
 }
 
-/* The mount must not repeat an append that has failed, because it may have been stored. */
+/* Open the file as a client of its own, and write. After a failure, a->err keeps the mount from
+ * repeating the append, because it may have been stored. */
 static void
 append_guarded(void *arg)
 {

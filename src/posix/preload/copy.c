@@ -1,9 +1,11 @@
 /*
- * Transfers through a buffer of the library, for two kinds of memory.
+ * Reads and writes whose data is copied through a buffer of the library. Two kinds of the program's
+ * memory need that:
  *
- * The kernel pins the buffer of an uncached transfer, and fails with EFAULT if it belongs to a
- * driver (VM_PFNMAP). It can pin a shared mapping of a file on a mount, but dfuse may drop those
- * pages before the data arrives in them.
+ * - Memory that belongs to a driver (VM_PFNMAP). The kernel pins the buffer of an uncached
+ *   transfer, and fails with EFAULT for such memory.
+ * - A shared mapping of a file on a mount. The kernel can pin that, but dfuse may drop the pages
+ *   before the data arrives in them.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -14,7 +16,9 @@ enum { PIECE_BYTES = 32 << 20 };
 
 static THREAD_LOCAL bool copying;
 
-/* The kernel copies the local side of these calls as a system call's buffer, without pinning it. */
+/* Copy between the program's memory and the library's, and return the number of bytes. A bad
+ * pointer gives a short count, and no fault. The kernel treats the local side of
+ * process_vm_writev() and process_vm_readv() as a system call's buffer, without pinning it. */
 static size_t
 bytes_copy(void *theirs, void *ours, size_t len, bool to_ours)
 {
@@ -81,7 +85,8 @@ piece_move(const struct transfer *t, size_t skip, char *buf, size_t len)
 static ssize_t
 piece_run(const struct transfer *t, size_t skip, char *buf, size_t len)
 {
-	const size_t first = t->write ? len : 1; /* a read must take nothing for a bad pointer */
+	/* A read checks one byte, so that a bad pointer consumes no data. */
+	const size_t first = t->write ? len : 1;
 	ssize_t got, copied;
 
 	if (vector_copy(t, skip, buf, first, true) < first)
@@ -163,7 +168,7 @@ copy_if_unpinned(const struct transfer *t, ssize_t *ret)
 	return true;
 }
 
-/* The kernel ends a vector before a buffer that it cannot pin. */
+/* Has the transfer ended at a buffer that the kernel cannot pin? It returns a short count then. */
 static bool
 has_stopped_at_buffer(const struct transfer *t, size_t done)
 {

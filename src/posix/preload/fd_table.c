@@ -1,7 +1,8 @@
 /*
- * The table of descriptors. It is a cache: a program can close and reopen descriptors in ways that
- * no wrapper sees, so every use of a file first compares it with what the kernel says. A stale
- * FD_OTHER sends I/O through the mount, which is slower and still right.
+ * The table of what the library knows about each descriptor. It is a cache: a program can close and
+ * reopen descriptors in ways that no wrapper sees, so every use of a file first compares it with
+ * what the kernel says. A stale FD_OTHER, which means "not a file of ours", sends I/O through the
+ * mount, which is slower and still right.
  *
  * The table has two levels and covers every possible descriptor; only pages in use are resident.
  */
@@ -65,8 +66,9 @@ fd_table_ref(int fd)
 	return is_file(f) ? f : NULL;
 }
 
-/* The caller may be libdaos, which closes a number that has a stale entry, and must not be entered
- * again. */
+/* The files that have left the table, until the end of the guard releases them. That cannot happen
+ * at once: the caller may be libdaos, closing a number that has a stale entry, and must not be
+ * entered again. */
 static THREAD_LOCAL struct file *replaced;
 
 void
@@ -116,7 +118,7 @@ fd_table_set(int fd, struct file *f)
 	while (!is_file(old))
 		if (atomic_compare_exchange_weak(entry, &old, f))
 			return;
-	/* Where no guard can be had, the file stays until its next use finds it stale. */
+	/* If the guard is refused, the file stays until its next use finds it stale. */
 	if (guard_current != NULL)
 		replace_guarded(&(struct replacement){entry, f});
 	else

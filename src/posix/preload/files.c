@@ -26,7 +26,8 @@ dev_of(const struct statx *stx)
 }
 
 enum { NOTED_FD_NR = 1 << 16 };
-static _Atomic bool is_elsewhere[NOTED_FD_NR]; /* valid for FD_OTHER */
+/* For each descriptor that is FD_OTHER: it is no regular file, or cannot be on a mount. */
+static _Atomic bool is_elsewhere[NOTED_FD_NR];
 
 bool
 fd_may_be_mounted(int fd)
@@ -71,8 +72,9 @@ file_put(struct file *f)
 /* A call on a descriptor. */
 struct use {
 	int fd;
-	bool opened;                    /* just now, so the table's entry is that of another file */
-	const struct il_object *answer; /* of dfuse to the open, or NULL */
+	/* The descriptor was opened just now, so the table's entry is that of another file. */
+	bool opened;
+	const struct il_object *answer; /* what dfuse has answered to the open, or NULL */
 	const struct data_call *call;   /* or NULL */
 	void (*work)(struct file *f, void *arg);
 	void *arg;
@@ -80,7 +82,8 @@ struct use {
 	bool found, delayed;
 };
 
-/* dfuse prepares the file for a writer, who then need not change the entry that dfuse caches. */
+/* Ask dfuse to hand the descriptor's I/O to the library. For a writer, dfuse first prepares the
+ * file, so that the library need not change the entry that dfuse caches. */
 static bool
 adoption_ask(struct use *u, const struct mount *m, struct il_object *ret_object)
 {
@@ -126,7 +129,8 @@ is_current(const struct file *f, const struct statx *stx)
 	       (f->mount == NULL || (mount_alive(f->mount) && f->shared->ino == f->ino));
 }
 
-/* The file has a reference. */
+/* Return the file of a descriptor with a reference, and adopt the descriptor if necessary. Returns
+ * NULL if the library does not serve it. */
 static struct file *
 use_file(struct use *u)
 {
@@ -163,8 +167,9 @@ use_guarded(void *arg)
 		file_put(f);
 }
 
-/* dfuse has to know that a library has the descriptor, or else no process of the node would write
- * the file directly. The library itself adopts it at the first call that it serves. */
+/* Does the mount serve this call, without an adoption? For a new descriptor it still tells dfuse
+ * that a library has it, or else no process of the node would write the file directly. The library
+ * itself adopts the descriptor at the first call that it serves. */
 static bool
 is_left_to_mount(const struct use *u)
 {
@@ -220,7 +225,8 @@ file_run(int fd, void (*work)(struct file *f, void *arg), void *arg)
 	return file_run_io(fd, NULL, work, arg);
 }
 
-/* A profiler knows a file from the call that opened it, and records the name given there. */
+/* Open a file by its name, for a profiler that traces libdfs. Such a profiler knows a file from the
+ * call that opened it, and records the name given there. */
 static dfs_obj_t *
 open_traced(dfs_t *dfs, d_iov_t global)
 {
@@ -272,7 +278,8 @@ file_object(struct file *f, int fd)
 	return f->obj;
 }
 
-/* Neither function consults the table: another process may have adopted the descriptor. */
+/* This function and file_refresh() do not consult the table of descriptors, because another process
+ * may have adopted the descriptor. */
 bool
 file_disown(int fd)
 {
@@ -309,7 +316,7 @@ file_opened(int fd, const struct il_object *answer)
 	    .fd = fd, .opened = true, .answer = answer, .call = &(struct data_call){0}});
 }
 
-/* Only the kernel knows where the path leads, so every mount is told. */
+/* Only the kernel knows where the path leads, so the thread claims a mailbox on every mount. */
 void
 opening_begin(struct opening *o, int flags)
 {

@@ -66,7 +66,7 @@ fs_type_for(void *caller)
 	return last_lacks_driver ? FUSE_TYPE : DAOS_SUPER_MAGIC;
 }
 
-/* By a path, because a descriptor with O_PATH has no extended attributes. */
+/* It asks by a path, because a descriptor with O_PATH has no extended attributes. */
 void
 fs_type_of_mount(int fd, const char *path, struct statfs *buf, void *caller)
 {

@@ -1,4 +1,7 @@
-/* Entering and leaving the library's own work. */
+/*
+ * Entering and leaving a guard: the state in which a thread may run libdfs in place of a system
+ * call (guard.h).
+ */
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
@@ -37,8 +40,8 @@ libdaos_leave(void *arg)
 	end_key_set = false;
 }
 
-/* libdaos finishes a thread's requests when that ends, which needs a guard too. This key is older
- * than its own, so this destructor runs first. */
+/* libdaos finishes a thread's requests when the thread ends, which needs a guard too. end_key is
+ * older than the key of libdaos, so this destructor runs first. */
 static void
 thread_ends(void *arg)
 {
@@ -97,7 +100,7 @@ guard_run(void (*work)(void *arg), void *arg)
 	struct guard g;
 	bool runs;
 
-	/* Without a mount there is no other way than libdfs. */
+	/* In standalone mode even a signal handler has to use libdfs, because there is no mount. */
 	if (guard_current != NULL || (kernel_only_depth > 0 && !standalone_configured()) || shut ||
 	    !guard_own_process())
 		return false;
@@ -171,8 +174,8 @@ guard_give_up(void)
 	return false;
 }
 
-/* The main thread's stack is mapped between the running function and its top. The kernel maps
- * nothing else that close to it. */
+/* Is the buffer on the main thread's stack, and so certainly mapped? That stack is mapped between
+ * the running function and its top. The kernel maps nothing else that close to it. */
 static bool
 is_on_main_stack(const void *buf, size_t len)
 {
@@ -183,7 +186,8 @@ is_on_main_stack(const void *buf, size_t len)
 	       len <= stack_top - at;
 }
 
-/* advice 0: only look whether the range is mapped. */
+/* Test a range of memory with this advice for madvise(). With advice 0, only test whether it is
+ * mapped. */
 static bool
 probe(const void *buf, size_t len, int advice)
 {
@@ -207,7 +211,8 @@ memory_readable(const void *buf, size_t len)
 	return probe(buf, len, MADV_POPULATE_READ);
 }
 
-/* Of a large buffer only the first page is populated: a short read must not make it resident. */
+/* Only the first page of a large buffer is populated, because a short read must not make all of it
+ * resident. */
 bool
 memory_writable(void *buf, size_t len)
 {

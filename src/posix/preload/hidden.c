@@ -17,15 +17,17 @@
 enum { BASE_MAX = 4096, ROOM_MAX = 1 << 20, RESERVED_NR = 64, LEFT_NR = 16, PAUSE_NS = 20000 };
 
 static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;
-static uint32_t opener_nr;          /* threads between limit_raise() and limit_restore(); */
-static struct rlimit program_limit; /* the limit before the first of them, */
-static bool is_raised;              /* whether it has been replaced, */
-static int base;                    /* and the first number that they use */
+static uint32_t opener_nr;          /* threads between limit_raise() and limit_restore() */
+static struct rlimit program_limit; /* the limit before the first of them */
+static bool is_raised;              /* that limit has been raised */
+static int base;                    /* the first descriptor number that they use */
 static _Atomic int lowest = INT_MAX, highest = -1;
-static _Atomic int witness = -1; /* one of them that stays open */
-/* The kernel counts each use of a descriptor, so a thread prefers the last that it has opened. */
+/* A hidden descriptor that stays open. If it is closed, the program has closed them all. */
+static _Atomic int witness = -1;
+/* The kernel counts each use of a descriptor, which is slow if threads share it. So a thread first
+ * tests the last one that it has opened. */
 static THREAD_LOCAL int own_witness = -1;
-static _Atomic int lasting = -1; /* that of hidden_copy() */
+static _Atomic int lasting = -1; /* the result of hidden_copy() */
 
 /* Make room above the program's descriptors; returns the first number to use. */
 static int
@@ -83,8 +85,8 @@ fork_over(void)
 	pthread_mutex_unlock(&limit_lock);
 }
 
-/* The kernel takes tens of milliseconds to enlarge the descriptor table of a process that has
- * threads, and microseconds before it has any. */
+/* Enlarge the descriptor table now. That takes the kernel tens of milliseconds in a process that
+ * has threads, and microseconds before it has any. */
 void
 hidden_init(void)
 {
@@ -130,7 +132,7 @@ hidden_dup(int fd)
 	return hide(REAL(dup)(fd));
 }
 
-/* The high numbers are the last to be taken. */
+/* It counts from the top, because the high numbers are the last to be taken. */
 int
 descriptors_free_nr(int enough)
 {
@@ -145,7 +147,8 @@ descriptors_free_nr(int enough)
 	return nr;
 }
 
-/* The last descriptors are the program's. Without a connection, a call uses the mount. */
+/* Are too few descriptors left? The last ones are kept for the program. Without a connection, a
+ * call uses the mount. */
 static bool
 is_short(void)
 {

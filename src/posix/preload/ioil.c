@@ -1,4 +1,7 @@
-/* libioil: data calls only. It creates no names and does not work without a mount. */
+/*
+ * What is particular to libioil. It intercepts only the calls on data, creates no names, and does
+ * not work without a mount.
+ */
 #include <string.h>
 
 #include "posix/preload/preload.h"
@@ -30,6 +33,7 @@ library_exit(void)
 {
 }
 
+/* libioil has no standalone mode and no lazy descriptors, so the remaining functions decline. */
 bool
 library_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 {

@@ -1,4 +1,4 @@
-/* Loading libdfs. */
+/* Loading libdfs and libdaos at the first access to a container (libdfs.h). */
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdcountof.h>
@@ -20,8 +20,9 @@ static const struct {
 	void *place;
 } symbols[] = {LIBDFS_FUNCTIONS(LIBDFS_SYMBOL) LIBDFS_CHANGES(CHANGE_SYMBOL)};
 
-/* Only dfuse knows who holds a lock. It also has to store its delayed changes first, and to decide
- * after their loss. */
+/* While the mount holds locks, a change must run in their session, because only dfuse knows which
+ * process holds one. While the mount has unstored changes, it has to store them first, and to
+ * decide what happens after their loss. */
 const struct libdfs_changes *
 changes_permit(const struct mount *m, bool in_session)
 {
@@ -128,7 +129,8 @@ libdfs_load(const char *outcome)
 	return loaded;
 }
 
-/* libdaos would log a line of its own, and without the mount's knowledge of where the agent is. */
+/* The library tests this itself, because libdaos would log a line of its own, and does not know
+ * where the mount's agent is. */
 bool
 libdfs_agent_check(const char *known_dir, const char *outcome)
 {

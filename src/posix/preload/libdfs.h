@@ -1,6 +1,7 @@
 /*
- * libdfs and libdaos, loaded at the first access to a container: loading them and what they need
- * takes longer than most programs take to start.
+ * The functions of libdfs and libdaos that the interception libraries call. They are loaded at the
+ * first access to a container, because loading them and their dependencies takes longer than most
+ * programs take to start.
  */
 #ifndef POSIX_PRELOAD_LIBDFS_H
 #define POSIX_PRELOAD_LIBDFS_H
@@ -31,7 +32,8 @@
 	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) X(dc_caller_job_default) \
 	X(dc_session_ended) X(dc_session_join) X(dc_session_run) X(dc_wait_without_limit) X(dc_thread_end) \
 	X(dfs_obj_flush) X(dc_random) X(dc_array_write_name) X(dfs_obj_may_write)
-/* A fence and a loss of delayed changes must stop these, so only changes_permit() gives them out. */
+/* These change something. They must not run after the mount's session was fenced or its delayed
+ * changes were lost, so only changes_permit() gives them out. */
 #define LIBDFS_CHANGES(X) \
 	X(dfs_write) X(dfs_append) X(dfs_osetattr) X(dfs_create_as) X(dfs_unlink) X(dfs_rmdir) X(dfs_rename) \
 	X(dfs_create_unnamed) X(dfs_link)
@@ -40,7 +42,7 @@
 #define LIBDFS_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
 extern struct libdfs {
 	LIBDFS_FUNCTIONS(LIBDFS_MEMBER)
-	bool traced; /* a profiler stands in front of libdfs */
+	bool traced; /* a profiler intercepts the calls of libdfs */
 	__typeof__(&dfs_obj_global2local) untraced_global2local;
 } libdfs;
 
@@ -49,17 +51,19 @@ struct libdfs_changes {
 };
 struct mount;
 
-/* Return the functions for one change, or NULL if the mount has to make it. m is NULL without a
- * mount. in_session: the change will run in the session of the mount's locks. */
+/* Return the functions for one change, or NULL if the change has to go through the mount. m is NULL
+ * without a mount. Set in_session if the change will run in the session of the mount's locks. */
 const struct libdfs_changes *changes_permit(const struct mount *m, bool in_session);
 
-/* Load and initialise them, once. Call in a guard, under connect_lock(). False after a message. */
+/* Load and initialise the libraries, once. Call in a guard, under connect_lock(). After a failure
+ * it prints a message, and returns false. */
 bool libdfs_load(const char *outcome);
-/* Would libdaos reach its agent? False after a message. known_dir: where one may be, or "". */
+/* Would libdaos reach its agent? If not, this prints a message. known_dir is a directory in which
+ * the agent's socket may be, or "". */
 bool libdfs_agent_check(const char *known_dir, const char *outcome);
 
-/* Take the lock under which the process connects. Returns false if another thread has it and wait
- * is false, and in the child of a fork() that came in between. */
+/* Take the lock under which the process connects. Returns false if another thread has it and `wait`
+ * is false, and in the child of a fork() that happened while a thread had it. */
 bool connect_lock(bool wait);
 void connect_unlock(void);
 void connect_forked(void);

@@ -1,15 +1,15 @@
 /*
  * The address ranges in which the process has mapped files of a mount as shared. The table takes no
- * lock, because signal handlers read. A range that is named wrongly only costs a copy.
+ * lock, because signal handlers read it. A wrong entry only costs a needless copy (copy.c).
  */
 #include "posix/preload/preload.h"
 
 enum { RANGE_NR = 256 };
 
 static struct range {
-	_Atomic uintptr_t first, end; /* first is 0 in a free one, and claimed before end is set */
+	_Atomic uintptr_t first, end; /* first is 0 in a free range; a new one sets it before end */
 } ranges[RANGE_NR];
-static _Atomic uint32_t used_nr; /* no later range has ever been used */
+static _Atomic uint32_t used_nr; /* the ranges from this index on have never been used */
 static _Atomic bool overflowed;
 
 void

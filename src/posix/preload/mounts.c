@@ -82,7 +82,8 @@ mount_ask(struct spot spot, const char *request, void *reply, size_t len)
 	return REAL(getxattr)(path, request, reply, len);
 }
 
-/* A segment begins with the cookie. */
+/* Attach a segment of shared memory, if it has this size and begins with this cookie. Otherwise
+ * return NULL. */
 static void *
 segment_attach(int id, size_t bytes, int flags, uint64_t cookie)
 {
@@ -100,6 +101,7 @@ segment_attach(int id, size_t bytes, int flags, uint64_t cookie)
 	return NULL;
 }
 
+/* Is this process a guest, which gets no handles from dfuse and opens the container itself? */
 static bool
 is_guest(const struct mount *m)
 {
@@ -122,7 +124,8 @@ refusal_text(const struct il_mount *info)
 	}
 }
 
-/* False: another thread has added a mount of this device first. */
+/* Add the mount to the list. Returns false if another thread has added one for this device
+ * first. */
 static bool
 mount_publish(struct mount *m)
 {
@@ -170,7 +173,8 @@ mount_add(dev_t dev, struct spot spot, const struct il_mount *info)
 	report_begin();
 }
 
-/* ended: the mount that had this device number, or NULL. */
+/* Ask whether a dfuse serves this device, and add its mount if so. `ended` is the mount that had
+ * this device number before, or NULL. */
 static void
 mount_probe(dev_t dev, struct spot spot, const struct mount *ended)
 {
@@ -233,7 +237,8 @@ handle_ask(const struct mount *m, struct spot spot, const char *request, void *b
 	return mount_ask(spot, proven, buf, IL_HANDLE_BYTES);
 }
 
-/* The process uses dfuse's handles, so it needs none of its own, and leaves none when it dies. */
+/* Import dfuse's handles. The process then needs none of its own, and leaves none when it dies.
+ * Returns what has failed, or NULL. */
 static const char *
 handles_import(const struct mount *m, struct spot spot, void *buf, dfs_t **ret_dfs)
 {
@@ -280,7 +285,8 @@ guest_connect(const struct mount *m)
 	return dfs;
 }
 
-/* With fewer, connections would take descriptors that the program counts on. */
+/* Are enough descriptors free? With fewer, connections would take some that the program counts
+ * on. */
 static bool
 descriptors_suffice(void)
 {
@@ -318,8 +324,8 @@ mount_connect(const struct mount *m, struct spot spot)
 	return dfs;
 }
 
-/* Other threads use the mount meanwhile. One of them may hold the loader's lock, which connecting
- * needs. */
+/* It does not wait for another thread that is connecting, and the call uses the mount meanwhile.
+ * This thread may hold the dynamic loader's lock, which connecting needs. */
 dfs_t *
 mount_dfs(struct mount *m, struct spot spot)
 {
@@ -359,9 +365,11 @@ mount_names(struct mount *m, struct spot spot)
 	return old;
 }
 
-/* --- mailboxes --- */
+/* --- mailboxes: places in the shared memory in which a thread tells dfuse about its next call
+ * --- */
 
-/* A thread that was suspended has yet to read dfuse's answer. */
+/* A mailbox stays claimed while its thread exists, because one that was suspended has yet to read
+ * dfuse's answer. */
 static bool
 thread_exists(uint32_t tid)
 {

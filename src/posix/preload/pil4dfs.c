@@ -1,4 +1,4 @@
-/* libpil4dfs: data and metadata calls. */
+/* What is particular to libpil4dfs, which intercepts the calls on both data and metadata. */
 #include <string.h>
 
 #include "posix/preload/standalone.h"

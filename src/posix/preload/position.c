@@ -12,7 +12,9 @@
 
 enum { PATIENCE_MS = 1000 };
 
-/* The count of moves is odd while a process has the turn. One that stops there keeps it. */
+/* Take the turn, which is the right to move the file's position. The count of moves is odd while a
+ * process has it. A process that is stopped keeps it, so after PATIENCE_MS the file is marked as
+ * contended and false is returned. */
 static bool
 turn_take(struct il_file *file, uint32_t *ret_moves)
 {
@@ -40,8 +42,8 @@ position_get(const struct file *f, int fd)
 				 .off = f->shared->contended ? -1 : REAL(lseek)(fd, 0, SEEK_CUR)};
 }
 
-/* A process without a library does not wait for the turn. Once one has come in between, all leave
- * the file's reads to the kernel. */
+/* A process without the library does not wait for the turn. Once such a process has moved the
+ * position in between, every process leaves the file's reads to the kernel. */
 off_t
 position_advance(struct file *f, int fd, struct position from, size_t len)
 {
@@ -59,8 +61,9 @@ position_advance(struct file *f, int fd, struct position from, size_t len)
 	return off;
 }
 
-/* A record lock keeps other processes away, but not the other threads. The flag names the process,
- * so that the child of a fork() can tell its parent's. */
+/* A record lock keeps other processes away, but not the other threads, so `holder` locks those out.
+ * It holds the process id, so that the child of a fork() ignores a lock that a thread of its parent
+ * held. */
 bool
 position_advance_alone(int fd, off_t from, size_t len)
 {

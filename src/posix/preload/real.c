@@ -1,4 +1,4 @@
-/* Finding the functions that the wrappers stand in front of. */
+/* Finding the C library's own definitions of the functions that the library replaces (real.h). */
 #include <dlfcn.h>
 #include <errno.h>
 
@@ -29,8 +29,9 @@ kernel_mknodat(int dir_fd, const char *path, mode_t mode, dev_t dev)
 	return (int)syscall(SYS_mknodat, dir_fd, path, mode, (unsigned int)dev);
 }
 
-/* Before glibc 2.36, dlsym() finds the oldest version of a symbol. The old realpath() refuses to
- * allocate the result, and the old posix_spawn() gives unknown formats to a shell. */
+/* Prefer the given version of a symbol to the oldest, which dlsym() finds before glibc 2.36. The
+ * old realpath() refuses to allocate the result, and the old posix_spawn() gives unknown formats to
+ * a shell. */
 static void *
 version_newest(void *found, const char *name, const char *version)
 {

@@ -69,7 +69,8 @@ count_io(bool write, size_t bytes)
 				     library_name, write ? "write" : "read", bytes));
 }
 
-/* Many programs close their standard error before they end. */
+/* Keep a copy of the standard error for the summary, because many programs close theirs before they
+ * end. */
 void
 report_begin(void)
 {

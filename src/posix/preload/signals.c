@@ -9,8 +9,12 @@ typedef void (*handler_t)(int sig, siginfo_t *info, void *context);
 
 static _Atomic(handler_t) handlers[NSIG];
 
-/* A handler that takes one argument ignores the other two. One that leaves by longjmp() leaves the
- * count raised, and its thread on the mount. */
+/*
+ * The handler that the kernel calls. It runs the program's handler with kernel_only_depth raised.
+ *
+ * A handler that takes one argument ignores the other two. A handler that leaves by longjmp()
+ * leaves the count raised, so its thread uses the mount from then on.
+ */
 static void
 counting(int sig, siginfo_t *info, void *context)
 {

@@ -114,7 +114,8 @@ contexts_await(bool refs_only)
 			nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
 }
 
-/* The child lacks the threads that were using some of them. It closes the hidden descriptors. */
+/* Drop the contexts that other threads were using, because the child lacks those threads. The child
+ * closes the hidden descriptors, so table_fd is reset. */
 void
 contexts_forked(void)
 {

@@ -1,4 +1,7 @@
-/* The settings and the connection of libpil4dfs without a mount, and the frame of every call. */
+/*
+ * Standalone mode, in which libpil4dfs works without a mount (standalone.h): its settings, its
+ * connection, and the steps that all its calls share.
+ */
 #include <string.h>
 
 #include "posix/preload/standalone.h"
@@ -19,7 +22,8 @@ standalone_configured(void)
 	return standalone_root[0] != '\0';
 }
 
-/* Without repeated and last slashes. False: not an absolute path of plain names below the root. */
+/* Set standalone_root to the path, without repeated or trailing slashes. Returns false unless it is
+ * an absolute path other than "/", without "." and "..". */
 static bool
 root_set(const char *path)
 {
@@ -127,7 +131,8 @@ standalone_connect(dfs_t **ret_dfs)
 	return connect_err;
 }
 
-/* A child may go on using the handles; the agent closes them when the last process has ended. */
+/* Disconnect at the end of the process, unless a child may still use the handles. The agent then
+ * closes them when the last process has ended. */
 static void
 disconnect(void *arg)
 {
@@ -158,8 +163,8 @@ call_work(struct call *c, struct target *t)
 	return err == EPERM && t->dfs->amode == O_RDONLY ? EROFS : err;
 }
 
-/* Another client may free a file between the walk and the work. The call then applies to whatever
- * has the name now. */
+/* Do the call's work. Another client may free a file between the path's resolution and the work.
+ * The call then applies to whatever has the name now. */
 static int
 call_work_on_latest(struct call *c, struct target *t)
 {
@@ -179,7 +184,8 @@ call_work_on_latest(struct call *c, struct target *t)
 	}
 }
 
-/* Only one of two paths is in the container, or none. */
+/* Finish a call with two paths whose first is outside the container. Returns EXDEV if the second is
+ * inside. */
 static int
 second_only(struct call *c)
 {
@@ -205,8 +211,8 @@ call_guarded(void *arg)
 	target_close(&t);
 }
 
-/* A lazy descriptor becomes the kernel's by its path, so that happens before any call that may
- * change where a path leads, or who may open it. */
+/* End the lazy descriptors that a call may affect. One becomes the kernel's by opening its path, so
+ * that must happen before any call that may change where a path leads, or who may open it. */
 static void
 lazy_prepare(const struct call *c)
 {

@@ -29,11 +29,14 @@ struct target {
 struct call {
 	int fd;
 	const char *path;
-	int flags; /* AT_SYMLINK_NOFOLLOW and AT_EMPTY_PATH count here; the rest is the work's */
-	/* Returns an errno value. NULL: the call is not supported. */
+	/* AT_SYMLINK_NOFOLLOW and AT_EMPTY_PATH affect the lookup; work() reads the rest. */
+	int flags;
+	/* Carries out the call, and returns an errno value. NULL: the call is not supported. */
 	int (*work)(struct target *t, struct call *c);
 	bool creates; /* the work is done even if the name does not exist */
-	bool of_name; /* it makes or removes the last name, so a slash after a link follows none */
+	/* The call creates or removes the last name. A symbolic link there is then not followed,
+	 * even before a slash. */
+	bool of_name;
 	/* Arguments and results, as the work takes them. */
 	mode_t mode;
 	int64_t numbers[2];
@@ -42,7 +45,7 @@ struct call {
 	struct call *second; /* the other path of a rename or link */
 	ssize_t result;
 	int err;         /* only for standalone_call() */
-	char *rewritten; /* path, if that leads through the container and out again */
+	char *rewritten; /* the new path, if the path leads through the container and out again */
 };
 
 static inline void
@@ -57,7 +60,7 @@ call_fini(struct call *c)
 
 /* --- fs_type.c --- */
 
-/* Return the f_type of a container for the code at caller. */
+/* Return the f_type that statfs() reports for a container to the code at the address `caller`. */
 long fs_type_for(void *caller);
 /* Set that type in the kernel's answer if path, or fd if path is NULL, is on a mount of dfuse. */
 void fs_type_of_mount(int fd, const char *path, struct statfs *buf, void *caller);
@@ -68,11 +71,12 @@ void exec_init(void);
 
 /* --- standalone.c --- */
 
-extern char standalone_root[PATH_MAX]; /* the mount point, without a last slash; "" is off */
+extern char standalone_root[PATH_MAX]; /* the mount point, without a last slash; "": not in use */
 
 void standalone_init(void);
 void standalone_exit(void);
-/* Connect to the container, in a guard. Returns an errno value, after a message. */
+/* Connect to the container, in a guard. After a failure it prints a message, and returns an errno
+ * value. */
 int standalone_connect(dfs_t **ret_dfs);
 /* Try to serve a call without a mount. True: c->result is the call's result. False: pass it on,
  * with c->fd and c->path. */
@@ -94,6 +98,8 @@ int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes, or 
 
 /* --- standalone_file.c --- */
 
+/* Each work_*() function carries out one system call. Its comment names the fields of struct call
+ * that it uses. */
 int work_open(struct target *t, struct call *c);  /* numbers[0]: the flags; mode */
 int work_flags(struct target *t, struct call *c); /* F_GETFL */
 

@@ -1,4 +1,7 @@
-/* Directory streams without a mount. On a mount the kernel lists directories. */
+/*
+ * opendir() and readdir() in standalone mode, in which the library serves a container without a
+ * mount (standalone.h). On a mount the kernel lists directories.
+ */
 #include <stddef.h>
 #include <string.h>
 
@@ -6,13 +9,14 @@
 
 enum { BATCH_NR = 128, DOT_NR = 2, MARK = -0xda05 };
 
-/* In place of glibc's DIR, which begins with its descriptor. */
+/* What opendir() returns in place of glibc's DIR. A real DIR begins with its descriptor, which is
+ * never negative, so MARK tells the two apart. */
 struct listing {
 	int mark;
 	int fd;
 	long position; /* entries returned since the start, "." and ".." included */
 	daos_anchor_t anchor;
-	uint32_t idx, nr; /* in the batch */
+	uint32_t idx, nr; /* the next entry of the batch, and how many the batch has */
 	struct dirent current;
 	struct dirent names[BATCH_NR];
 	struct dfs_entry entries[BATCH_NR];
@@ -67,7 +71,7 @@ wrap_opendir(const char *path)
 }
 WRAP(opendir, wrap_opendir);
 
-/* The result is 1 if l->current holds an entry, 0 at the end. */
+/* Read the next entry into l->current. c->result is 1 if there was one, and 0 at the end. */
 static int
 work_next(struct target *t, struct call *c)
 {

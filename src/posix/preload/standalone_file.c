@@ -1,4 +1,7 @@
-/* Open files without a mount: their descriptors, data and streams. */
+/*
+ * Open files in standalone mode, in which the library serves a container without a mount
+ * (standalone.h): their descriptors, data and streams.
+ */
 #include <linux/capability.h>
 #include <stdckdint.h>
 #include <stddef.h>
@@ -31,8 +34,9 @@ reopen(int fd, int flags)
 	return REAL(openat)(AT_FDCWD, path, flags | O_CLOEXEC);
 }
 
-/* The first descriptor gets the lowest free number, and keeps it. The description stays readable
- * for a process that becomes another user. */
+/* Create a descriptor for an open file: a sealed memory file that holds the description. It has the
+ * lowest free number, as after open(). The mode keeps the description readable for a process that
+ * becomes another user. */
 static int
 descriptor_create(const struct description *d, int *ret_fd)
 {
@@ -69,7 +73,8 @@ description_read(int fd, struct description *d)
 	return found;
 }
 
-/* Without a dfuse, the process itself has to keep its open files from being freed. */
+/* Replace *obj by an object that counts as an open of the file. Without a dfuse, the process itself
+ * has to keep its open files from being freed. */
 static int
 object_keep(dfs_obj_t **obj, enum dfs_reopen how)
 {
@@ -86,7 +91,8 @@ object_keep(dfs_obj_t **obj, enum dfs_reopen how)
 	return 0;
 }
 
-/* f->obj is NULL if the container cannot be reached, or the file is gone. */
+/* Get the file that a descriptor describes, or NULL if it is not one of ours. f->obj is NULL if the
+ * container cannot be reached, or the file is gone. */
 static struct file *
 file_of(int fd, const struct statx *stx, enum dfs_reopen how)
 {
@@ -125,8 +131,8 @@ standalone_file(int fd, const struct statx *stx)
 	return file_of(fd, stx, DFS_REOPEN_READ);
 }
 
-/* EPERM unless the thread owns the file or has CAP_FOWNER. An invalid id only asks for the present
- * one. */
+/* Return EPERM unless the thread owns the file or has CAP_FOWNER. With an invalid id, setfsuid()
+ * only returns the present one. */
 static int
 owner_check(const struct dfs_entry *e)
 {
@@ -178,7 +184,8 @@ open_existing(struct target *t, int flags)
 	return err;
 }
 
-/* Another process may create the name first, and remove it again. */
+/* Create and open a file. If another process creates the name first, its file is opened, unless it
+ * has been removed again by then. */
 static int
 open_new(struct target *t, int flags, mode_t mode)
 {
@@ -231,7 +238,7 @@ work_open(struct target *t, struct call *c)
 		err = descriptor_create(&d, &fd);
 	if (err != 0)
 		return err;
-	/* The descriptor takes over from t->obj, which keeps the file so far. */
+	/* t->obj has kept the file open so far. From here on the descriptor does. */
 	f = identify(fd, "", &stx) ? file_of(fd, &stx, DFS_REOPEN_LOCAL) : NULL;
 	if (f != NULL)
 		file_put(f);
@@ -261,7 +268,8 @@ io_check(const struct file *f, bool write)
 	return S_ISDIR(f->obj->mode) ? EISDIR : 0;
 }
 
-/* libdfs leaves the bits to a privileged writer. */
+/* Clear the set-user-ID and set-group-ID bits, as a write must. libdfs keeps them if the writer is
+ * privileged. */
 static int
 set_id_clear(const struct file *f)
 {
@@ -396,7 +404,8 @@ standalone_seek(int fd, off_t off, int whence, off_t *ret)
 	return true;
 }
 
-/* --- streams: the C library opens /dev/null, and the file takes the place of that --- */
+/* --- streams: the C library opens /dev/null, and the file's descriptor then replaces that one
+ * --- */
 
 static int
 stream_flags(const char *mode)
@@ -412,14 +421,14 @@ stream_flags(const char *mode)
 	       (memchr(mode, 'e', len) != NULL ? O_CLOEXEC : 0);
 }
 
-/* stream NULL: a new one. */
+/* Open /dev/null as a stream with this mode. If `stream` is not NULL, that stream is reopened. */
 static FILE *
 null_stream(const char *mode, FILE *stream)
 {
 	char plain[64];
 	size_t len = 0;
 
-	/* /dev/null exists, and cannot be mapped. */
+	/* Drop the letters x and m, because /dev/null exists and cannot be mapped. */
 	for (bool options = true; *mode != '\0' && len < sizeof(plain) - 1; mode++) {
 		options = options && *mode != ',';
 		if (!options || (*mode != 'x' && *mode != 'm'))

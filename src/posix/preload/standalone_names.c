@@ -1,4 +1,7 @@
-/* Names and attributes without a mount. */
+/*
+ * The calls on names and attributes in standalone mode, in which the library serves a container
+ * without a mount (standalone.h).
+ */
 #include <string.h>
 
 #include "base/time_units.h"
@@ -6,7 +9,8 @@
 
 enum { BLOCK_BYTES = 4096 };
 
-/* An open file whose entry is gone has a size and no more. */
+/* Get the attributes of the target. For an open file whose entry is gone only the size is known,
+ * and the rest is made up. */
 static int
 target_stat(const struct target *t, struct stat *st)
 {

@@ -25,7 +25,12 @@ cancel_point(const FILE *stream)
 		pthread_testcancel();
 }
 
-/* The C library passes a large buffer of the program on, and would mark the stream after EFAULT. */
+/*
+ * Read or write for a stream. Returns false if the C library's own function has to do it.
+ *
+ * The C library passes a large buffer of the program straight on, and would mark the stream as
+ * failed after EFAULT. So such a buffer is copied if the kernel cannot use it.
+ */
 static bool
 stream_io(FILE *stream, const struct iovec *iov, bool write, ssize_t *ret)
 {
@@ -94,8 +99,8 @@ struct protection {
 	bool read_only;
 };
 
-/* The loader protects whole pages of the PT_GNU_RELRO segment, and leaves its last part writable.
- */
+/* Find out whether an address is read-only. The loader protects only the whole pages of the
+ * PT_GNU_RELRO segment, and leaves its last part writable. */
 static int
 protection_find(struct dl_phdr_info *info, size_t size, void *arg)
 {

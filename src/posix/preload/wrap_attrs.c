@@ -90,14 +90,14 @@ wrap_futimens(int fd, const struct timespec *times)
 }
 WRAP(futimens, wrap_futimens);
 
-/* Unlike utimensat(), the older calls give EFAULT for a missing path. */
+/* utimensat() for the older calls, which give EFAULT for a path that is NULL. */
 static int
 utimes_any(const char *path, const struct timespec *times, int flags)
 {
 	return path == NULL ? result_of(EFAULT) : wrap_utimensat(AT_FDCWD, path, times, flags);
 }
 
-/* NULL stays NULL. */
+/* Convert two times to nanoseconds. Returns `fine`, or NULL if `coarse` is NULL. */
 static const struct timespec *
 times_of(const struct timeval *coarse, struct timespec fine[2])
 {

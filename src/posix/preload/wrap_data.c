@@ -8,7 +8,8 @@ buffer_io(const struct transfer *t, ssize_t *ret)
 	return data_io(t->fd, t->iov, t->iov_nr, t->off, t->write, ret);
 }
 
-/* The vector is the program's, and may be a bad pointer. */
+/* Might the library serve this call, and can its vector be read? The vector comes from the program,
+ * and may be a bad pointer. */
 static bool
 vector_matters(const struct transfer *t)
 {
@@ -217,7 +218,8 @@ wrap_mmap(void *address, size_t len, int protection, int flags, int fd, off_t of
 WRAP(mmap, wrap_mmap);
 WRAP(mmap64, wrap_mmap);
 
-/* Once the range is free, another thread may map a file there. */
+/* The note of the mapping is removed first, because once the range is free, another thread may map
+ * a file there. */
 static int
 wrap_munmap(void *address, size_t len)
 {

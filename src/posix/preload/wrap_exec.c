@@ -13,10 +13,10 @@
 
 enum { SETTING_MAX = 24 };
 
-/* NAME=VALUE, as they were when the process started. */
+/* The library's settings as NAME=VALUE, as they were when the process started. */
 static char *settings[SETTING_MAX];
 static size_t setting_nr;
-static char *library_path; /* NULL: environments are left as they are */
+static char *library_path; /* if it is NULL, environments are left as they are */
 
 static bool
 has_prefix(const char *text, const char *prefix)
@@ -38,7 +38,7 @@ exec_init(void)
 			setting_nr++;
 }
 
-/* The position of the variable that `setting` sets, or nr. */
+/* Return the position in `env` of the variable that `setting` sets, or nr if it is missing. */
 static size_t
 variable_find(char *const env[], size_t nr, const char *setting)
 {
@@ -60,7 +60,7 @@ struct exec {
 	const char *path;
 	bool search; /* in PATH */
 	char *const *argv;
-	const struct spawn *spawn; /* NULL: the program replaces this one */
+	const struct spawn *spawn; /* NULL if the program replaces this one */
 };
 
 static int

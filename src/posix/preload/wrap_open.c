@@ -81,7 +81,7 @@ WRAP(creat64, wrap_creat);
 
 /* --- streams: the C library opens and closes their descriptors by internal calls --- */
 
-/* stream NULL: fopen(). */
+/* Do the work of freopen(), or of fopen() if stream is NULL. */
 static FILE *
 stream_open(const char *path, const char *mode, FILE *stream)
 {
@@ -117,8 +117,8 @@ wrap_fclose(FILE *stream)
 }
 WRAP(fclose, wrap_fclose);
 
-/* Flushing all streams holds the lock of their list. fork() takes that after the locks of libdfs.
- */
+/* While all streams are flushed, their writes go to the kernel. The C library then holds the lock
+ * of its list of streams, which fork() takes after the locks of libdfs. */
 static int
 wrap_fflush(FILE *stream)
 {
@@ -175,8 +175,8 @@ wrap_closefrom(int first)
 }
 WRAP(closefrom, wrap_closefrom);
 
-/* The copy is adopted at its first use. Without a mount it has to keep the file open from now on.
- */
+/* Note that `fd` is a new copy of a descriptor, and return it. The library adopts a copy at its
+ * first use. Without a mount it does so at once, because the copy has to keep the file open. */
 static int
 duplicated(int fd)
 {
@@ -195,7 +195,8 @@ wrap_dup(int fd)
 }
 WRAP(dup, wrap_dup);
 
-/* A number above the program's limit is refused by the kernel, and so stays the library's. */
+/* Give up the library's own descriptors if the program wants the number of one. A number above the
+ * program's limit is refused by the kernel, and so stays the library's. */
 static void
 make_room(int new_fd)
 {

@@ -25,7 +25,8 @@ stat_any(struct call *c, struct statx *stx, int *ret)
 	return true;
 }
 
-/* The kernel reports its last size if it need not ask, and direct writes have not changed that. */
+/* Call statx() in the kernel, and repeat it if the size may be old. The kernel reports its last
+ * known size if it need not ask dfuse, and direct writes have not changed that. */
 static int
 kernel_statx(int dir_fd, const char *path, int flags, unsigned int mask, struct statx *buf)
 {

@@ -20,7 +20,8 @@ option_of(const struct cli_cmd *cmd, const char *name)
 	return NULL;
 }
 
-/* A command for files also takes a bare name, because a pool's label alone would name no file. */
+/* Is this argument an address, and not a pool's label? A command for files also takes the bare name
+ * of a local file, because a pool's label alone would name no file. */
 static bool
 is_address(const struct cli *cli, const struct cli_cmd *cmd, const char *word)
 {
@@ -40,7 +41,7 @@ address_fail_below_top(struct cli *cli, const char *path)
 			path, cli_command(cli));
 }
 
-/* The container need not exist. */
+/* Split a daos:// URL into the names of its pool and container. The container need not exist. */
 static int
 url_split(struct cli *cli, const char *url, struct cli_address *ret)
 {

@@ -1,4 +1,8 @@
-/* What address.c needs of the parser. Each function returns 0 or the result of cli_fail(). */
+/*
+ * Commands accept a path or a daos:// address in place of a pool and a container. address.c
+ * converts those, with the two functions of the parser at the end. Each function returns 0 or the
+ * result of cli_fail().
+ */
 #ifndef TOOLKIT_CMDLINE_ADDRESS_H
 #define TOOLKIT_CMDLINE_ADDRESS_H
 

@@ -1,4 +1,4 @@
-/* The result of a network scan, for people: see cli.h. */
+/* Printing the result of a network scan as a table (cli.h). */
 #include <string.h>
 
 #include "toolkit/cmdline/cli.h"
@@ -20,7 +20,7 @@ node_of(const json_t *interface)
 	return json_integer_value(json_object_get(interface, "NumaNode"));
 }
 
-/* The lowest node above `after`, or -1. */
+/* Return the lowest NUMA node above `after` that has an interface, or -1. */
 static json_int_t
 node_after(const json_t *interfaces, json_int_t after)
 {

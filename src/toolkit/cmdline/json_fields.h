@@ -1,4 +1,4 @@
-/* Members of a JSON object. Those that are absent give 0, false and "". */
+/* Reading the members of a JSON object. A member that is absent gives 0, false or "". */
 #ifndef TOOLKIT_CMDLINE_JSON_FIELDS_H
 #define TOOLKIT_CMDLINE_JSON_FIELDS_H
 

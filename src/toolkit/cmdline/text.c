@@ -32,7 +32,8 @@ cli_json_text(const char *text)
 	return json;
 }
 
-/* The length of the control character at p, or 0. Those of Unicode end or reverse a line. */
+/* Return the length of the control character at p, or 0 if there is none. That includes the
+ * characters of Unicode that end a line or change its direction. */
 static size_t
 control_len(const unsigned char *p)
 {

@@ -1,4 +1,4 @@
-/* See times.h. */
+/* Parsing and printing points in time, for command lines and tables (times.h). */
 #include <stdcountof.h>
 
 #include "toolkit/cmdline/times.h"

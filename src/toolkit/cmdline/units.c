@@ -1,4 +1,7 @@
-/* See units.h. */
+/*
+ * Parsing options that are numbers, and warning about a time or size that the user may have meant
+ * otherwise (units.h).
+ */
 #include "toolkit/cmdline/units.h"
 
 #include <ctype.h>

@@ -1,5 +1,7 @@
-/* Options that are numbers, and what a command says on standard error about a time or size that its
- * user may have meant otherwise. */
+/*
+ * Options that are numbers, and warnings about a time or size that the user may have meant
+ * otherwise.
+ */
 #ifndef TOOLKIT_CMDLINE_UNITS_H
 #define TOOLKIT_CMDLINE_UNITS_H
 

@@ -1,4 +1,4 @@
-/* See base64.h. */
+/* Encoding bytes as JSON strings of base64, and decoding them, for the management API. */
 #include "toolkit/control/base64.h"
 
 #include <limits.h>

@@ -61,7 +61,8 @@ fail_library(struct gen *g)
 	return -DER_MISC;
 }
 
-/* A key if key is not NULL, else the certificate. The file appears whole or not at all. */
+/* Write a PEM file with the key, or with the certificate if key is NULL. The file appears whole or
+ * not at all. */
 static int
 pem_write(struct gen *g, const char *path, EVP_PKEY *key, X509 *cert)
 {
@@ -105,8 +106,8 @@ key_get(struct gen *g, const char *path, EVP_PKEY **ret_key)
 	return ok ? pem_write(g, path, *ret_key, NULL) : fail_library(g);
 }
 
-/* In the system's directory, the services daos_server and daos_agent must be able to read theirs.
- */
+/* Give a key to the user of its service. In the system's directory, daos_server and daos_agent must
+ * be able to read their keys. */
 static int
 key_hand_over(struct gen *g, const char *path, enum cert_role role)
 {
@@ -161,7 +162,7 @@ name_add(X509 *cert, const char *field, const char *value)
 					  (int)strnlen(value, KEY_NAME_LEN - 1), -1, 0) == 1;
 }
 
-/* role 0: the CA's own. */
+/* Sign and write a certificate for a key. Role 0 means the CA's own certificate. */
 static int
 cert_issue(struct gen *g, const char *path, enum cert_role role, EVP_PKEY *key)
 {
@@ -187,7 +188,7 @@ cert_issue(struct gen *g, const char *path, enum cert_role role, EVP_PKEY *key)
 	return rc;
 }
 
-/* A certificate that is valid then needs no renewal now. */
+/* Return the time until which a certificate must be valid to need no renewal now. */
 static int64_t
 good_until_s(const struct gen *g)
 {
@@ -265,7 +266,8 @@ ca_get(struct gen *g, json_t *report)
 
 /* --- the three roles --- */
 
-/* The place that DAOS's configurations name in client_cert_dir. */
+/* Copy an agent's certificate into clients/, which is the directory that DAOS's configurations name
+ * in client_cert_dir. */
 static int
 agent_list(struct gen *g, const char *cert_path)
 {

@@ -12,7 +12,7 @@ struct certgen_conf {
 	const char *dir;
 	int64_t now_s;
 	uint32_t days;
-	bool renew; /* also the certificates that are good */
+	bool renew; /* issue new certificates even for those that are still good */
 	/* Arrays of names, or NULL. Each name gets a key of its own, as in DIR/agents/NAME.key. The
 	 * certificates of earlier names are renewed like the others. */
 	const json_t *agents, *admins;

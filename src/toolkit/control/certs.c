@@ -68,7 +68,7 @@ cert_key_id(const X509 *cert, char ret_name[KEY_NAME_LEN])
 
 /* --- files --- */
 
-/* For a fault that new certificates fix. */
+/* Write the message for a fault that new certificates would fix, and return rc. */
 static int
 fail_generate(char err[CONF_ERR_LEN], int rc, const char *path, const char *cause)
 {
@@ -185,7 +185,8 @@ certs_read_key(const char *path, EVP_PKEY **ret_key, char err[CONF_ERR_LEN])
 
 /* --- checks --- */
 
-/* A group of administrators may share the admin key. */
+/* Fail if other users have access to a key's file. Only the admin key may be readable by its group,
+ * so that administrators can share it. */
 static int
 key_mode_check(const char *path, enum cert_role role, char err[CONF_ERR_LEN])
 {

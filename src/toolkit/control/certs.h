@@ -28,7 +28,7 @@ uint64_t cert_key_id(const X509 *cert, char ret_name[KEY_NAME_LEN]);
 /* These functions fail with -DER_NONEXIST, -DER_NO_PERM or -DER_BAD_CERT. err then has one line
  * with the file, the cause and the remedy. */
 
-/* Read the text of a file; to be freed. */
+/* Read the text of a file. The caller frees it. */
 int certs_read_text(const char *path, char **ret_text, char err[CONF_ERR_LEN]);
 /* Read all certificates of a file, which must have at least one. Release them with certs_free(). */
 int certs_read(const char *path, STACK_OF(X509) * *ret_certs, char err[CONF_ERR_LEN]);

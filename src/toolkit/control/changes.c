@@ -1,4 +1,8 @@
-/* See changes.h. A member that may hold a secret must not be among the details. */
+/*
+ * The table of the management API's methods that change a system (changes.h). The history shows the
+ * members of a request that are listed as its details, so one that may hold a secret must not be
+ * among them.
+ */
 #include "toolkit/control/changes.h"
 
 #include <string.h>

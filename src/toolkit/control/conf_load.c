@@ -94,7 +94,7 @@ conf_free(struct conf_file *file)
 
 /* --- messages --- */
 
-/* The line of the key, or of the nearest section around it that the file has; 0: there is none. */
+/* Return the line of the key, or of the nearest section around it that the file has, or 0. */
 static size_t
 line_of(const struct conf_file *file, const char *key)
 {
@@ -179,7 +179,8 @@ struct loader {
 	yaml_document_t doc;
 	uint32_t step_nr;
 	size_t taken_bytes;
-	const struct conf_field *unused[4 * FIELDS_MAX]; /* each gives one warning */
+	/* The keys without effect that were warned about, each once. */
+	const struct conf_field *unused[4 * FIELDS_MAX];
 	uint32_t unused_nr;
 	char *err;
 };
@@ -227,7 +228,7 @@ place_add(struct loader *l, const char *key, const yaml_node_t *node)
 	return 0;
 }
 
-/* NULL for a list, a mapping, or text with a zero byte. */
+/* Return the text of a scalar. A list, a mapping, and text with a zero byte give NULL. */
 static const char *
 text_of(const yaml_node_t *node)
 {
@@ -237,7 +238,8 @@ text_of(const yaml_node_t *node)
 											  : NULL;
 }
 
-/* A key without a value counts as absent, unless its field needs one. */
+/* Is this node an empty value? A key without a value counts as absent, unless its field needs
+ * one. */
 static bool
 is_null(const yaml_node_t *node)
 {
@@ -345,7 +347,7 @@ item_nr(const yaml_node_t *node)
 	return node->data.sequence.items.top - node->data.sequence.items.start;
 }
 
-/* A single value stands for a list of one. */
+/* Return an item of a list. A single value stands for a list of one. */
 static const yaml_node_t *
 item_at(struct loader *l, const yaml_node_t *node, size_t idx)
 {
@@ -469,7 +471,8 @@ key_in(const struct section *s, const char *name, char key[KEY_LEN])
 	snprintf(key, KEY_LEN, "%s%s%s", s->key, s->key[0] != '\0' ? "." : "", name);
 }
 
-/* Of a key of DAOS 1.x, in a section that has the key which replaces it. NULL: it is none. */
+/* Return advice if `key` is a key of DAOS 1.x that the key `present` has replaced, and otherwise
+ * NULL. */
 static const char *
 former_key_advice(const char *key, const char *present)
 {
@@ -501,7 +504,8 @@ unknown_key(const struct loader *l, const struct section *s, const yaml_node_t *
 			text_of(node) != NULL ? text_of(node) : "", allowed);
 }
 
-/* here: the keys of this very mapping so far. */
+/* Load one key with its value. `here` marks the keys that this very mapping has had so far, without
+ * those that were merged into it. */
 static int
 take_pair(struct loader *l, struct section *s, const yaml_node_t *name, const yaml_node_t *value,
 	  bool here[FIELDS_MAX])
@@ -536,7 +540,8 @@ is_merge_key(const yaml_node_t *node)
 	return text_of(node) != NULL && strcmp(text_of(node), "<<") == 0;
 }
 
-/* The mapping's own keys, and then those that "<<" merges into it. The first of each key counts. */
+/* Load the mapping's own keys, and then those that "<<" merges into it. If a key occurs in several,
+ * the first one counts. */
 static int
 take_mapping(struct loader *l, struct section *s, const yaml_node_t *node, int depth)
 {

@@ -69,8 +69,8 @@ static const struct odd_space {
     {0},
 };
 
-/* Returns the one that begins at `at`, unless it is inside a word, where it may belong to a path.
- */
+/* Return the unusual space that begins at `at`, or NULL. One inside a word does not count, because
+ * it may belong to a path. */
 static const struct odd_space *
 odd_space_at(const char *at, char before)
 {
@@ -96,7 +96,7 @@ after_byte_order_mark(const struct text *text)
 	return strncmp(at, "\xef\xbb\xbf", 3) == 0 ? at + 3 : at;
 }
 
-/* Comments and quoted text may have any character. */
+/* Refuse a file with unusual spaces. Comments and quoted text may have any character. */
 static int
 spaces_check(const struct text *text, char err[CONF_ERR_LEN])
 {

@@ -1,4 +1,4 @@
-/* Names of servers: see hostlist.h. */
+/* Expanding, splitting and comparing the names of servers (hostlist.h). */
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <ifaddrs.h>
@@ -23,7 +23,8 @@ struct hosts {
 
 static int hosts_add_range(struct hosts *h, const char *item, size_t len, const char *open);
 
-/* The suffix may have further ranges. */
+/* Add the host that consists of a prefix, a number and a suffix. The suffix may have further
+ * ranges. */
 static int
 hosts_add(struct hosts *h, const char *prefix, size_t prefix_len, const char *number,
 	  const char *suffix, size_t suffix_len)
@@ -47,7 +48,8 @@ hosts_add(struct hosts *h, const char *prefix, size_t prefix_len, const char *nu
 	return 0;
 }
 
-/* prefix[1-3,7]suffix; leading zeros of the first number give the width. */
+/* Add the hosts of an item such as prefix[1-3,7]suffix. Leading zeros of a range's first number
+ * give the width. */
 static int
 hosts_add_range(struct hosts *h, const char *item, size_t len, const char *open)
 {
@@ -220,7 +222,7 @@ host_addr_is_loopback(const struct sockaddr *addr)
 	       IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)addr)->sin6_addr);
 }
 
-/* "node1" is "node1.site", but "node1.other" is not. */
+/* Does `name` mean this machine? On node1.site, "node1" does, but "node1.other" does not. */
 static bool
 is_own_name(const char *name)
 {

@@ -17,8 +17,8 @@ void hosts_free(char **hosts, uint32_t nr);
 bool host_split(const char *text, char name[HOST_NAME_LEN], uint16_t *port);
 void host_join(const char *name, uint16_t port, char text[HOST_TEXT_LEN]);
 
-/* Is it this host, and are two hosts the same? Both take names or addresses without a port, and may
- * wait for the resolver. */
+/* host_is_local() tells whether a name is that of this machine, and hosts_same() whether two names
+ * are of one host. Both take names or addresses without a port, and may wait for the resolver. */
 bool host_is_local(const char *name);
 bool hosts_same(const char *name, const char *other);
 /* Find the interface whose address this machine uses to reach the host. It sends nothing. False:

@@ -12,7 +12,7 @@
 
 #include "toolkit/control/listeners.h"
 
-/* Numeric, so that they can be compared and printed. */
+/* A set of addresses. They are numeric, so that they can be compared and printed. */
 struct addresses {
 	char texts[LISTENERS_MAX][INET6_ADDRSTRLEN];
 	uint32_t nr;
@@ -35,7 +35,8 @@ address_add(struct addresses *all, const struct sockaddr *addr)
 	all->nr++;
 }
 
-/* IPv4 first. name NULL: the loopback addresses. */
+/* Add the addresses of an interface, those of IPv4 first. If name is NULL, it adds the loopback
+ * addresses. */
 static void
 addresses_add_interface(struct addresses *all, const char *name)
 {
@@ -53,7 +54,8 @@ addresses_add_interface(struct addresses *all, const char *name)
 	freeifaddrs(ifs);
 }
 
-/* Debian resolves a machine's own name to 127.0.1.1, which no interface lists. */
+/* Add the loopback addresses that this machine's name resolves to. Debian resolves it to 127.0.1.1,
+ * which no interface lists. */
 static void
 addresses_add_own_name(struct addresses *all)
 {
@@ -69,7 +71,7 @@ addresses_add_own_name(struct addresses *all)
 	freeaddrinfo(found);
 }
 
-/* A socket, or -errno. */
+/* Return a socket that listens on the address, or a negative errno value. */
 static int
 listen_at(const char *address, uint16_t port)
 {
@@ -92,7 +94,7 @@ listen_at(const char *address, uint16_t port)
 	return fd;
 }
 
-/* "lo, eth0": those with an IP address. */
+/* List the interfaces that have an IP address, as in "lo, eth0". */
 static const char *
 interface_names(char names[CONF_ERR_LEN])
 {

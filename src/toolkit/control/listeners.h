@@ -11,7 +11,7 @@ enum { LISTENERS_MAX = 16 };
 struct listeners {
 	int fds[LISTENERS_MAX];
 	uint32_t nr;
-	char control_addr[HOST_TEXT_LEN]; /* of the first: what this server calls itself */
+	char control_addr[HOST_TEXT_LEN]; /* the first address, by which this server calls itself */
 };
 
 /* Errors and warnings name the keys of the file that the values came from. */

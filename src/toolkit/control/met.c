@@ -1,4 +1,7 @@
-/* The file of the servers that were met: see met.h. */
+/*
+ * Reading and writing the file in which a daemon keeps the addresses of the servers that it has met
+ * (met.h).
+ */
 #define LOG_FACILITY "control"
 #include "toolkit/control/met.h"
 

@@ -1,7 +1,7 @@
 /*
- * A file of the servers that a daemon has met, which it asks besides the configured ones. The file
- * is FILE.servers, or has that last part in $STATE_DIRECTORY. It has one address a line. If
- * FILE is NULL, nothing is kept.
+ * A file in which a daemon keeps the addresses of the servers that it has met, one on each line. It
+ * asks those besides the configured ones. Its name is the argument `file` plus ".servers". If
+ * $STATE_DIRECTORY is set, it lies in that directory instead. If `file` is NULL, nothing is kept.
  */
 #ifndef TOOLKIT_CONTROL_MET_H
 #define TOOLKIT_CONTROL_MET_H
@@ -11,7 +11,8 @@
 
 enum { MET_MAX = 8 };
 
-/* Return an array of addresses, which is empty without a file of this user or of root. */
+/* Return an array of the addresses. It is empty unless the file exists and belongs to this user or
+ * to root. */
 json_t *met_read(const char *file);
 /* Store the addresses. An empty array removes the file. A failure is logged. */
 void met_write(const char *file, const json_t *addrs);

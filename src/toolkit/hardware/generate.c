@@ -19,12 +19,12 @@ enum { FIRST_PORT = 31416, PORT_STEP = 200 };
 struct plan {
 	struct cli *cli;
 	bool secure;
-	uint32_t wanted_nr;   /* 0: the planner chooses */
-	json_int_t net_class; /* 0: any */
+	uint32_t wanted_nr;   /* engines of each server; with 0 the planner chooses */
+	json_int_t net_class; /* the wanted class of network, or 0 for any */
 	uint32_t *ports;
 	uint32_t port_nr;
 	const char *provider;
-	const char *metadata_path; /* not NULL: logs and metadata go on the SSDs */
+	const char *metadata_path; /* if it is not NULL, logs and metadata go on the SSDs */
 	json_t *notes;             /* the hosts to which each text applies */
 };
 
@@ -136,8 +136,8 @@ control_metadata_write(FILE *out, const char *path)
 	fputc('\n', out);
 }
 
-/* The servers' names are seldom in the fastest network, so the management API stays in the first.
- */
+/* Choose the interface of the management API: the one that the server has configured, or else its
+ * first. It does not move to the fastest network, because the servers' names are seldom in that. */
 static const char *
 control_iface_of(const json_t *server)
 {
@@ -204,7 +204,8 @@ options_read(struct cli *cli, struct plan *p)
 	return 0;
 }
 
-/* Those of the option, or the first three servers. */
+/* Read the replicas of the management service from the options. The default is the first three
+ * servers. */
 static int
 replicas_read(struct cli *cli, const struct hardware_scans *scans, json_t **ret)
 {
@@ -263,7 +264,9 @@ has_unused(const struct http_answer *scan, const char *kind)
 	return false;
 }
 
-/* Without persistent memory, only the SSDs keep the metadata across a reinstallation. */
+/* Choose the path of control_metadata, or NULL for none. With a path, the SSDs keep the metadata.
+ * That is the default without persistent memory, because only the SSDs then keep it across a
+ * reinstallation. */
 static const char *
 metadata_path_choose(struct cli *cli, const struct hardware_scans *scans)
 {

@@ -1,4 +1,7 @@
-/* What dmg and daos_server make of the scans of a server's storage and network. */
+/*
+ * Tables and `config generate`, from the scans of a server's storage and network. dmg and
+ * daos_server both use them.
+ */
 #ifndef TOOLKIT_HARDWARE_H
 #define TOOLKIT_HARDWARE_H
 

@@ -1,4 +1,4 @@
-/* What the report of a benchmark says about the machine. */
+/* Descriptions of this machine for the report of a benchmark, as JSON objects. */
 #ifndef TOOLKIT_HARDWARE_NODE_H
 #define TOOLKIT_HARDWARE_NODE_H
 

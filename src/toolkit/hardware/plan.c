@@ -124,7 +124,8 @@ drives_select(struct plan_server *s, const json_t *all)
 	return taken;
 }
 
-/* Returns the engine with the fewest devices, or the most. socket UINT32_MAX: of any socket. */
+/* Return the list of devices of the engine that has the fewest of this kind, or the most. It looks
+ * at the engines of one socket, or of all if socket is UINT32_MAX. */
 static json_t *
 share_find(const struct plan_server *s, enum plan_device kind, uint32_t socket, bool most)
 {
@@ -142,8 +143,8 @@ share_find(const struct plan_server *s, enum plan_device kind, uint32_t socket, 
 	return found;
 }
 
-/* A device goes to an engine of its socket. The engines get equal numbers instead if that is asked
- * for, or if one would have none. */
+/* Distribute the devices among the engines. A device goes to an engine of its socket. The engines
+ * get equal numbers instead if `equal` is set, or if one would have none. */
 static void
 devices_deal(struct plan_server *s, const json_t *devices, enum plan_device kind, bool equal)
 {
@@ -168,7 +169,8 @@ devices_deal(struct plan_server *s, const json_t *devices, enum plan_device kind
 
 /* --- engines --- */
 
-/* Puts one port of each socket first, and of those the ones with drives beside them. */
+/* Order the ports so that one port of each socket comes first, and among those the ports of sockets
+ * that have drives. */
 static void
 ports_order(struct plan_server *s, const json_t *drives)
 {
@@ -214,7 +216,9 @@ engines_count(const struct plan_server *s, const json_t *drives)
 	return pmem_nr > 0 ? MIN(nr, pmem_nr) : nr;
 }
 
-/* An engine is on the socket of its port, unless that has one and a socket with drives has none. */
+/* Create nr engines, each with a port. An engine goes to the socket of its port. If that has an
+ * engine already, it goes to a socket that has drives but neither an engine nor a port, if there is
+ * one. */
 static void
 engines_place(struct plan_server *s, uint32_t nr, const json_t *drives)
 {
@@ -265,7 +269,7 @@ drive_nr_of(const struct plan_engine *e)
 	return MAX(json_array_size(e->devices[PLAN_DRIVE]), 1);
 }
 
-/* Returns the size of its smallest drive, and 0 if it has none. */
+/* Return the size of an engine's smallest drive, or 0 if it has none. */
 static uint64_t
 drive_bytes_of(const struct plan_engine *e)
 {
@@ -286,7 +290,7 @@ per_drive_most(const struct plan_server *s, const struct plan_engine *e)
 	return MAX(core_nr / drive_nr_of(e), 1);
 }
 
-/* Walks the engines of all servers. e NULL: the first. */
+/* Return the engine after e among those of all servers, or the first if e is NULL. */
 static struct plan_engine *
 next_engine(const struct plan *p, struct plan_engine *e)
 {
@@ -299,7 +303,8 @@ next_engine(const struct plan *p, struct plan_engine *e)
 	return NULL;
 }
 
-/* Every target gets about the same space, so a pool can fill all drives. */
+/* Choose the number of targets of each engine. Every target gets about the same space, so that a
+ * pool can fill all drives. */
 static void
 targets_choose(struct plan *p, bool equal)
 {

@@ -1,4 +1,7 @@
-/* What the files of the planner share. */
+/*
+ * What the files of the planner share. The planner chooses the engines, drives and network ports of
+ * servers (README.md).
+ */
 #ifndef TOOLKIT_HARDWARE_PLAN_INTERNAL_H
 #define TOOLKIT_HARDWARE_PLAN_INTERNAL_H
 
@@ -16,9 +19,10 @@ struct plan_engine {
 };
 
 struct plan_server {
+	/* The server's description in the planner's input. */
 	const json_t *in;
 	json_t *sockets, *notes;
-	json_t *ports; /* those that its engines may use; the named ones in their order */
+	json_t *ports; /* the ports that its engines may use; named ones in the given order */
 	struct plan_engine engines[PLAN_ENGINES_MAX];
 	uint32_t engine_nr;
 };

@@ -57,7 +57,8 @@ sharers_count(json_t *sharers, const struct plan_server *s)
 	}
 }
 
-/* Returns the speed for comparisons. An address that several servers have is local to each. */
+/* Return a score by which ports are compared, which grows with the speed. A port whose address
+ * several servers have gets the lowest, because that address is local to each. */
 static uint64_t
 port_worth(const struct search *q, const json_t *port)
 {

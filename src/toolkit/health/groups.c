@@ -33,7 +33,7 @@ same(const json_t *a, const json_t *b, const char *key)
 	return strcmp(json_str(a, key), json_str(b, key)) == 0;
 }
 
-/* The lists are ascending. */
+/* Do two findings have a rank in common? Their lists of ranks are in ascending order. */
 static bool
 share_a_rank(const json_t *a, const json_t *b)
 {
@@ -50,8 +50,9 @@ share_a_rank(const json_t *a, const json_t *b)
 	return false;
 }
 
-/* A finding without ranks follows from a cause that has its remedy, or that has degraded its pool.
- */
+/* Is a finding an effect of this group's cause? One with ranks is if it shares a rank with the
+ * cause. One without ranks is if it has the same remedy, or if the cause has another effect in the
+ * same pool. */
 static bool
 follows(const json_t *finding, const json_t *group)
 {
@@ -80,7 +81,8 @@ weight(const json_t *finding)
 	return strcmp(severity, "critical") == 0 ? 2 : strcmp(severity, "warning") == 0;
 }
 
-/* The last effect that is shown of a kind lists the further containers or pools. */
+/* Add an effect to a group. With `merge`, only the first effects of a kind are shown, and the last
+ * of those lists the further containers or pools. */
 static void
 effect_add(json_t *group, json_t *finding, bool merge)
 {

@@ -11,7 +11,7 @@
  * string is null. */
 json_t *finding_json(const Health__Finding *finding);
 json_t *findings_json(Health__Finding *const *findings, size_t nr);
-/* Are they all notices? */
+/* Are all findings mere notices? */
 bool findings_healthy(const json_t *findings);
 /*
  * Returns the findings with the worst first, and each cause before the others of its severity. A

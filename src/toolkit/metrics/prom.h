@@ -42,12 +42,12 @@ int prom_ops_write(FILE *out, const char *prefix, struct prom_ops *ops);
 
 /* --- prom_clients.c --- */
 
-/* Which processes of this machine. Zero or NULL: any. */
+/* A filter for the client processes of this machine. A field that is zero or NULL matches all. */
 struct prom_clients {
 	const char *jobid;
 	uint32_t pid;
 	bool only_registered;
-	uint64_t ended_s; /* the longest time since they ended */
+	uint64_t ended_s; /* the longest time since a process has ended */
 };
 /* Returns how many processes were written, or -DER_NOMEM. */
 int prom_clients_write(FILE *out, const struct prom_clients *which);
@@ -63,10 +63,10 @@ int prom_clients_write(FILE *out, const struct prom_clients *which);
 json_t *prom_parse(const char *text);
 /* Fetch and parse /metrics. After an error it returns NULL, with one line in err. */
 json_t *prom_fetch(const char *host, uint16_t port, char err[HTTP_ERR_LEN]);
-/* A value of such a metric; returns text. */
+/* The size of the text that prom_number_text() makes of a metric's value. */
 enum { PROM_NUMBER_LEN = 32 };
 const char *prom_number_text(const json_t *value, char text[PROM_NUMBER_LEN]);
-/* "(pool=tank, rank=0)", or "N/A" without labels; malloced. */
+/* Return labels as "(pool=tank, rank=0)", or "N/A" if there are none. The caller frees the text. */
 char *prom_labels_text(const json_t *labels);
 
 #endif

@@ -20,7 +20,8 @@ last_of(const json_t *array)
 	return json_array_get(array, json_array_size(array) - 1);
 }
 
-/* The lines of a metric stand together, so only the last set can be the one. */
+/* Return the set of a metric, and add it if it is new. The lines of a metric stand together, so
+ * only the last set can be the one. */
 static json_t *
 set_of(json_t *sets, const char *name)
 {
@@ -31,7 +32,7 @@ set_of(json_t *sets, const char *name)
 	return last_of(sets);
 }
 
-/* line: "HELP name text" or "TYPE name type"; anything else is a comment. */
+/* Parse "HELP name text" or "TYPE name type". Anything else is a plain comment, and is ignored. */
 static void
 comment_parse(json_t *sets, char *line)
 {
@@ -48,7 +49,8 @@ comment_parse(json_t *sets, char *line)
 			json_object_set_new(set_of(sets, name), "type", json_string(types[i]));
 }
 
-/* at: after the opening brace. Returns what follows the closing one, or NULL. */
+/* Parse the labels of a sample. `at` points after the opening brace. Returns what follows the
+ * closing one, or NULL on an error. */
 static char *
 labels_parse(char *at, json_t *labels)
 {
@@ -77,7 +79,8 @@ labels_parse(char *at, json_t *labels)
 	return at + 1;
 }
 
-/* Counters stay exact beyond 2^53. JSON has no infinity and no NaN; they stay text. */
+/* Parse a value. A whole number becomes an integer, so that counters stay exact beyond 2^53. JSON
+ * has no infinity and no NaN, so those stay text. */
 static json_t *
 number_parse(const char *text)
 {
@@ -163,7 +166,8 @@ prom_parse(const char *text)
 	return copy != NULL ? json_incref(sets) : NULL;
 }
 
-/* The port speaks plain HTTP, whatever the management API does. */
+/* Fetch a URL into `body`. The telemetry port speaks plain HTTP, whatever the management API
+ * does. */
 static CURLcode
 get(const char *url, FILE *body, long *ret_code)
 {

@@ -120,7 +120,7 @@ usage_value_text(const json_t *row, const char *member, char text[USAGE_TEXT_LEN
 	return text;
 }
 
-/* -1 without a limit. */
+/* Return the usage in percent of the limit, or -1 if there is no limit or the usage is unknown. */
 static double
 percent_of(const json_t *row, enum quota_unit unit)
 {
@@ -252,7 +252,8 @@ usage_warn_if_over(const json_t *row)
 	}
 }
 
-/* It names no bytes, and has a fraction only with a multiplier, as in 1.5M. */
+/* Can this text be a number of files? It must not name bytes, and may have a fraction only with a
+ * multiplier, as in 1.5M. */
 static bool
 is_count(const char *text)
 {

@@ -15,9 +15,9 @@ void usage_overhead_add(json_t *row, const Quota__Overhead *overhead);
 json_t *usage_row_find(const json_t *report, enum quota_kind kind, const char *name);
 
 enum { USAGE_TEXT_LEN = 96 };
-/* "1.5 GiB", or "-" if the row's member is null. Returns text. */
+/* Write a member of a row as "1.5 GiB", or "-" if it is null. Returns text. */
 const char *usage_value_text(const json_t *row, const char *member, char text[USAGE_TEXT_LEN]);
-/* "1.5 GiB", or "1.5 GiB of 10 GiB (15%)". */
+/* Write a row's usage as "1.5 GiB", or with a quota as "1.5 GiB of 10 GiB (15%)". Returns text. */
 const char *usage_text(const json_t *row, enum quota_unit unit, char text[USAGE_TEXT_LEN]);
 void usage_table_print(FILE *out, const json_t *report);
 /* Print what the figures mean, and which ranks they lack. */

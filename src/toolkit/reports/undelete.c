@@ -1,4 +1,4 @@
-/* See undelete.h. */
+/* Listing the destroyed containers that a pool still keeps, as tables and as JSON (undelete.h). */
 #include "toolkit/reports/undelete.h"
 
 #include <stdcountof.h>

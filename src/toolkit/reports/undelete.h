@@ -1,4 +1,7 @@
-/* Destroyed containers for people and scripts: shared by `daos`, `dmg` and `daos_server`. */
+/*
+ * Listing the destroyed containers that a pool still keeps, as tables and as JSON. `daos`, `dmg`
+ * and `daos_server` share this.
+ */
 #ifndef TOOLKIT_REPORTS_UNDELETE_H
 #define TOOLKIT_REPORTS_UNDELETE_H
 

@@ -11,7 +11,8 @@
 
 #define LETTERS_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567abcdefghijklmnopqrstuvwxyz0189"
 
-/* After the id in the name of a key with limits. A gateway that knows no limits skips that name. */
+/* The suffix after the id in the attribute name of a key with limits. A gateway that knows no
+ * limits skips such a name. */
 #define LIMITED ".2"
 
 enum {
@@ -56,7 +57,8 @@ s3_key_covers(const struct s3_key *key, const char *bucket)
 	return false;
 }
 
-/* rd_fac 0: the pool's. */
+/* Create the container of the keys, which only its owner may use. With an rd_fac of 0 it gets the
+ * pool's. */
 static int
 container_create(daos_handle_t poh, const char *label, uint64_t rd_fac)
 {
@@ -80,8 +82,9 @@ container_create(daos_handle_t poh, const char *label, uint64_t rd_fac)
 	return rc == -DER_EXIST ? 0 : rc;
 }
 
-/* The container stores no objects, but the service takes its rd_fac at its word. With 0 it would
- * stand in the way of every exclusion and rolling restart. */
+/* Create the container with rd_fac 1 if the pool has none but is wide enough. The container stores
+ * no objects, but the management service goes by its rd_fac. With 0 it would block every exclusion
+ * and rolling restart. */
 static int
 container_create_redundant(daos_handle_t poh, const char *label)
 {
@@ -96,7 +99,8 @@ container_create_redundant(daos_handle_t poh, const char *label)
 	return container_create(poh, label, 0);
 }
 
-/* Another user may have taken the label. If only the owner has rights, the caller is the owner. */
+/* Check that the container is private, because another user may have taken the label. If only the
+ * owner has rights, the caller, who has opened it, is the owner. */
 static int
 privacy_check(daos_handle_t coh)
 {
@@ -132,7 +136,7 @@ container_open(daos_handle_t poh, unsigned int flags, bool create, daos_handle_t
 	return rc;
 }
 
-/* From the first `choices` letters and digits. */
+/* Make a random text from the first `choices` letters and digits. */
 static int
 random_text(char *out, size_t len, size_t choices)
 {
@@ -168,7 +172,7 @@ field_take(const char *text, char *to, size_t size)
 	return text != NULL && (size_t)snprintf(to, size, "%s", text) < size;
 }
 
-/* A key with an unknown limit is not valid. */
+/* Parse the limits of a key. A key with an unknown limit is not valid. */
 static bool
 limits_decode(const char *text, struct s3_key *key)
 {
@@ -233,8 +237,8 @@ key_decode(const char *name, char *value, struct s3_key *key)
 	return true;
 }
 
-/* Append those that exist and have a known format. If one of several is gone, or they exceed one
- * reply, each half is read by itself. */
+/* Read the keys with these names, and append those that exist and have a known format. If one of
+ * several is gone, or they exceed one reply, each half is read by itself. */
 static int
 keys_read(daos_handle_t coh, const char *const *names, uint32_t nr, struct s3_keys *keys)
 {
@@ -296,7 +300,7 @@ names_list(daos_handle_t coh, char **names, size_t *ret_size)
 	}
 }
 
-/* A key begins with its id. */
+/* Compare two keys, or an id with a key. struct s3_key begins with its id. */
 static int
 id_order(const void *left, const void *right)
 {

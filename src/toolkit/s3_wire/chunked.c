@@ -41,7 +41,8 @@ head_parse(struct chunked *c)
 	return c->left > 0 ? CHUNK_DATA : chunk_verify(c, CHUNK_TRAILER);
 }
 
-/* Clients differ in the empty lines that they put around the trailer's signature. */
+/* Parse one line of the trailer. Empty lines are skipped, because clients differ in those that they
+ * put around the trailer's signature. */
 static enum chunked_state
 trailer_parse(struct chunked *c)
 {

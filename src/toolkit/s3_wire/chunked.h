@@ -34,7 +34,8 @@ struct chunked {
 };
 
 void chunked_init(struct chunked *c, struct sigv4 *signer);
-/* Take some of the bytes, and return how many. With *ret_data they are data, and at most room. */
+/* Consume some of the bytes, and return how many. If *ret_data is set, those bytes are data of the
+ * body, and at most `room`. */
 size_t chunked_take(struct chunked *c, const char *bytes, size_t len, size_t room, bool *ret_data);
 /* Finish after the last byte. Returns CHUNK_TRAILER if the body was complete and all its signatures
  * were right. */

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Clients may choose those before ALG_MD5 for an object's checksum. */
+/* A client may choose any algorithm before ALG_MD5 for an object's checksum. */
 enum algorithm { ALG_NONE, ALG_CRC32, ALG_CRC32C, ALG_CRC64NVME, ALG_SHA1, ALG_SHA256, ALG_MD5 };
 enum { MD5_BYTES = 16, SHA256_BYTES = 32, DIGEST_MAX = 32, DIGEST_TEXT_MAX = 2 * DIGEST_MAX + 1 };
 
@@ -20,7 +20,7 @@ extern const struct algorithm_info algorithms[];
 /* Return the algorithm of this name, or ALG_NONE if name is NULL or unknown. */
 enum algorithm algorithm_named(const char *name);
 
-/* Zero computes nothing. */
+/* A running checksum. One that is all zeros computes nothing. */
 struct digest {
 	enum algorithm algorithm;
 	uint64_t crc;

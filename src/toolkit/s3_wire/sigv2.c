@@ -1,4 +1,4 @@
-/* See sigv2.h. */
+/* Parsing and verifying presigned URLs with AWS Signature Version 2 (sigv2.h). */
 #include "toolkit/s3_wire/sigv2.h"
 
 #include <inttypes.h>
@@ -49,7 +49,9 @@ trimmed(const char *value)
 	return must(strndup(start, len));
 }
 
-/* A line break or a colon would let two different requests have the same signed text. */
+/* Add a header that was given in the query. Returns false if it contradicts a header that was sent,
+ * has a line break, or has a colon in its name. The last two would let two different requests have
+ * the same signed text. */
 static bool
 header_take(struct pairs *headers, const char *name, const char *given)
 {

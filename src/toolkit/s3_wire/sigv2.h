@@ -13,8 +13,8 @@ struct sigv2 {
 
 /* Returns whether the request has this kind of signature and no other. */
 bool sigv2_is_used(const struct pairs *headers, const struct pairs *query);
-/* Takes the signature out of the query, and moves the parameters that stand for headers to those.
- * False: one of them is missing or malformed, or contradicts a header. */
+/* Takes the signature out of the query, and moves the parameters that stand for headers into
+ * `headers`. Returns false if a parameter is missing or malformed, or contradicts a header. */
 bool sigv2_take(struct sigv2 *s, struct pairs *headers, struct pairs *query);
 /* Returns the name of a remaining parameter that no signature covers, or NULL. */
 const char *sigv2_unsigned_parameter(const struct pairs *query);

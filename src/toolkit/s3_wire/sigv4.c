@@ -57,7 +57,7 @@ authorization_parse(struct sigv4 *s, const char *fields)
 	return fields_take(s, credential, headers, signature);
 }
 
-/* A URL with a negative life has expired. */
+/* Parse X-Amz-Expires. A URL with a negative life has expired. */
 static bool
 life_parse(struct sigv4 *s, const char *text)
 {
@@ -119,7 +119,7 @@ sigv4_unsigned_header(const struct sigv4 *s, const struct pairs *headers)
 	for (uint32_t i = 0; i < headers->nr; i++) {
 		const char *name = headers->v[i].name;
 
-		/* The signature covers the value of the second in any case. */
+		/* The signature covers the value of x-amz-content-sha256 in any case. */
 		if (starts_with(name, "x-amz-") && !equal(name, "x-amz-content-sha256") &&
 		    !is_signed(s, name))
 			return name;

@@ -101,7 +101,7 @@ text_url(struct text *t, const char *s, bool keep_slash)
 	}
 }
 
-/* The bytes of the character at s, or 0 if there is none. */
+/* Decode the UTF-8 character at s. Returns its length in bytes, or 0 if it is not valid. */
 static size_t
 utf8_next(const char *s, uint32_t *ret_code)
 {
@@ -181,7 +181,8 @@ text_number(struct text *t, const char *name, uint64_t value)
 	text_element(t, name, digits);
 }
 
-/* A file may have any time, but clients parse only years of four digits. */
+/* Convert a time to a date between 1970 and 9999. A file may have any time, but clients parse only
+ * years of four digits. */
 static struct tm
 calendar(time_t time)
 {
@@ -260,7 +261,8 @@ hex_decode(const char *s, uint8_t *out, size_t len)
 	return is_hex;
 }
 
-/* Moves *s past the digits. */
+/* Parse a decimal number, and move *s past its digits. Returns false if there is none, or if it is
+ * too large. */
 static bool
 digits_take(const char **s, uint64_t *ret_value)
 {

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/coding/base64.h"
 
-/* Return the pointer, which comes from an allocation. NULL ends the process. */
+/* Return p, which is the result of an allocation. If it is NULL, end the process. */
 void *must(void *p) __attribute__((returns_nonnull));
 
 static inline bool
@@ -41,7 +41,8 @@ char *lower_case(char *s);
 /* Is it one of the words of a list that ends with NULL? */
 bool is_among(const char *s, const char *const *words);
 
-/* Zero is the empty text. s ends with a zero byte once something has been added. */
+/* A growing string. All zeros is the empty text. s ends with a zero byte once something has been
+ * added. */
 struct text {
 	char *s;
 	size_t len, cap;
@@ -85,7 +86,7 @@ enum range_kind range_parse(const char *s, uint64_t size, uint64_t *ret_off, uin
 /* Does a list of entity tags, or *, name this one? etag has no quotes. */
 bool etag_matches(const char *list, const char *etag);
 
-/* Names with values, in the order of their addition. Zero is the empty list. */
+/* Names with values, in the order of their addition. All zeros is the empty list. */
 struct pairs {
 	struct pair {
 		char *name, *value;
@@ -98,10 +99,11 @@ void pairs_addf(struct pairs *p, const char *name, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Return the first value, or NULL. */
 const char *pairs_get(const struct pairs *p, const char *name);
-/* Add the pairs whose names begin with the prefix; remove them. */
+/* pairs_copy() adds the pairs whose names begin with the prefix to `to`. pairs_drop() removes such
+ * pairs. */
 void pairs_copy(struct pairs *to, const struct pairs *from, const char *prefix);
 void pairs_drop(struct pairs *p, const char *prefix);
-/* Add those of a query string. False: it is malformed. */
+/* Add the pairs of a query string. Returns false if it is malformed. */
 bool pairs_parse(struct pairs *p, const char *query);
 void pairs_encode(const struct pairs *p, struct text *t);
 /* Sort by name, and then by value. */

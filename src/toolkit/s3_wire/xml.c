@@ -1,4 +1,4 @@
-/* Trees from expat's events (xml.h). */
+/* Parsing an XML document into a small tree, with expat (xml.h). */
 #include "toolkit/s3_wire/xml.h"
 
 #include <expat.h>
@@ -62,7 +62,7 @@ on_text(void *arg, const char *bytes, int len)
 	text_add(&((struct builder *)arg)->text, bytes, len);
 }
 
-/* Without a document type there are no entities to expand or to fetch. */
+/* Refuse a document type. Without one there are no entities to expand or to fetch. */
 static void
 on_doctype(void *arg, const char *name, const char *system, const char *public, int has_subset)
 {

@@ -1,4 +1,7 @@
-/* See explain.h. Scripts match the beginning of an error, so explanations only follow it. */
+/*
+ * Adding the cause and the remedy to the commonest errors of the `daos` command (explain.h).
+ * Scripts match the beginning of an error, so an explanation is only appended.
+ */
 #include "toolkit/target/explain.h"
 
 #include <stdcountof.h>
@@ -9,7 +12,8 @@
 #include "client/object/class_fit.h"
 
 static char refusal[DC_REFUSAL_LEN];
-static struct target tried; /* only its names, and whether it was opened */
+/* The container that the command has last tried to open. Only its names and `opened` are set. */
+static struct target tried;
 static bool tried_write;
 
 void

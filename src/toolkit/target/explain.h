@@ -1,10 +1,11 @@
-/* The reason and the remedy that daos adds to its commonest errors. */
+/* Adding the cause and the remedy to the commonest errors of the `daos` command. */
 #ifndef TOOLKIT_TARGET_EXPLAIN_H
 #define TOOLKIT_TARGET_EXPLAIN_H
 
 #include "toolkit/target/target.h"
 
-/* Call it before the command. The library then leaves the reason for a refused class to us. */
+/* Call it before the command. libdaos then hands over its reason for a refused class, instead of
+ * logging it. */
 void explain_begin(void);
 /* Notes the container that the command has tried to open, for an error about a missing permission.
  */

@@ -85,7 +85,8 @@ link_refuse(struct cli *cli, int der, const struct dfs_link_path *found, const c
 			found->link.pool, found->link.cont, why);
 }
 
-/* A container of another type than POSIX has a file as its link. */
+/* If `path` is a file that links to a container, make `t` that container. A container of another
+ * type than POSIX has a file as its link. */
 static void
 file_link_follow(dfs_t *dfs, struct target *t, char path[PATH_MAX], int flags)
 {
@@ -105,7 +106,9 @@ file_link_follow(dfs_t *dfs, struct target *t, char path[PATH_MAX], int flags)
 	dfs_release(obj);
 }
 
-/* The command meets any other error of the path again, and reports it in its own words. */
+/* Follow the links to other containers along `path`, and update `t` and `path`. It reports only
+ * errors of the links and timeouts. The command meets any other error of the path again, and
+ * reports it in its own words. */
 static int
 follow(struct cli *cli, struct target *t, char path[PATH_MAX], int flags, bool any_type)
 {
@@ -290,9 +293,10 @@ place_error_text(int rc)
 }
 
 /*
- * The mount that --path leads through has an old opinion of it, and our own look for a path that
- * did not exist has left one with the kernel. A link to a directory is never made, but its name is
- * looked up anew.
+ * Make the mount look `path` up again. It has cached the old state of that path, and our own lookup
+ * of a path that did not exist has left a negative entry in the kernel.
+ *
+ * link() of a directory always fails, but it makes the kernel look the new name up.
  */
 void
 mount_look_again(const char *path)

@@ -1,4 +1,7 @@
-/* Paths at and through links to containers. A command reaches the place that a mount shows. */
+/*
+ * Resolving paths that end at or lead through a link to a container. A command reaches the same
+ * place that a mount shows there.
+ */
 #ifndef TOOLKIT_TARGET_LINKS_H
 #define TOOLKIT_TARGET_LINKS_H
 
@@ -6,14 +9,15 @@
 #include "client/duns/place.h"
 
 bool path_is_url(const char *path);
-/* Do what duns_place_find() does, but pass over a link in whose place a mount shows the directory's
- * own files. */
+/* Do what duns_place_find() does, but ignore a link for which a mount shows the directory's own
+ * files. */
 int path_to_place(const char *path, struct duns_attr_t *attr, struct duns_place *ret_place);
 /* The same for a command that does not use the snapshot, and also for a daos:// path. EREMOTE: the
  * path is a link in a snapshot, and would lead to the present. EXDEV: it is below .snapshots. */
 int path_to_container(const char *path, struct duns_attr_t *attr);
-/* Follow the links on a path in the container of t, which is not connected yet, and change both.
- * flags: 0, or O_NOFOLLOW for a symbolic link at the end. It reports its errors. */
+/* Follow the links on a path in the container of t, which is not connected yet. It changes both t
+ * and path to where they lead. flags is 0, or O_NOFOLLOW for a symbolic link at the end. It reports
+ * its errors. */
 int links_follow(struct cli *cli, struct target *t, char path[PATH_MAX], int flags);
 /* Do the same for t->rel_path, which was resolved from text. It may end at a link to a container of
  * any type. */

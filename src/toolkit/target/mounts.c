@@ -9,7 +9,8 @@
 
 enum { FIELD_ID, FIELD_PARENT, FIELD_DEVICE, FIELD_ROOT, FIELD_POINT, FIELD_NR };
 
-/* The kernel writes white space and backslashes as a backslash and three octal digits. */
+/* Decode a field in place. The kernel writes white space and backslashes as a backslash and three
+ * octal digits. */
 static char *
 unescape(char *text)
 {
@@ -29,10 +30,12 @@ unescape(char *text)
 
 struct listing {
 	char top[PATH_MAX];
-	struct file_id id;    /* of top */
-	char inner[PATH_MAX]; /* its path from the root of its file system, if it is in a bind */
+	struct file_id id; /* that of top */
+	/* If top is in a bind mount: its path from the root of its file system. */
+	char inner[PATH_MAX];
 	char device[32];
-	size_t origin_len; /* of the part of inner that the origin's mount shows */
+	/* How much of `inner` the mount that was chosen as the origin shows. */
+	size_t origin_len;
 	struct mounts *mounts;
 };
 
@@ -71,7 +74,8 @@ table_read(struct listing *l, int (*take)(struct listing *l, char *const *fields
 	return rc;
 }
 
-/* The mount that shows most of the file system gives the longest way up. */
+/* Consider one mount as the origin of the bind mount that holds top. The mount that shows most of
+ * the file system is chosen, because most of top's ancestors can be reached through it. */
 static int
 origin_take(struct listing *l, char *const *fields)
 {

@@ -1,4 +1,7 @@
-/* The mounts inside a tree. A walk through libdfs would see what they cover instead of them. */
+/*
+ * The mount points inside a tree. A walk through libdfs would see the directories that they cover,
+ * instead of the mounts.
+ */
 #ifndef TOOLKIT_TARGET_MOUNTS_H
 #define TOOLKIT_TARGET_MOUNTS_H
 
@@ -9,9 +12,9 @@
 struct mounts {
 	char **paths; /* of the mount points, below the tree's top; sorted */
 	uint32_t nr;
-	bool in_bind;          /* the tree's own mount shows only a part of its file system */
-	char origin[PATH_MAX]; /* in a bind: the same tree in the mount that shows most above it, or
-				  "" */
+	bool in_bind; /* the tree is in a bind mount of only a part of its file system */
+	/* With in_bind: the same tree's path in the mount that shows the most above it, or "". */
+	char origin[PATH_MAX];
 };
 
 /* List the mounts that stand directly on the tree at a path, and return an errno value. ESTALE:

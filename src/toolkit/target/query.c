@@ -53,8 +53,8 @@ pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info *
 	daos_size_t nr = 0;
 	int rc;
 
-	/* the number may grow between the two calls: with some room, and again if it was not enough
-	 */
+	/* The number may grow between the two calls. So the buffer gets some more entries, and the
+	 * calls are repeated if that was not enough. */
 	do {
 		free(v);
 		v = NULL;

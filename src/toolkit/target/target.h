@@ -29,11 +29,11 @@ struct target {
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char *rel_path;       /* of --path, below the container; NULL = none */
 	bool path_may_be_new; /* --path need not exist, only its parent */
-	bool ignores_links;   /* to other containers, in a path that a repair names */
+	bool ignores_links;   /* do not follow links to other containers, as for a repair */
 	int path_flags;    /* O_NOFOLLOW: a symbolic link at the end of the path is meant itself */
 	bool from_env;     /* names that are not given come from $DAOS_POOL and $DAOS_CONT */
-	uint32_t arg_next; /* first positional that names neither */
-	struct snapshot_id snap; /* that the path leads into */
+	uint32_t arg_next; /* the first positional argument after the pool and container */
+	struct snapshot_id snap; /* the snapshot that the path leads into */
 	daos_handle_t poh, coh;
 	bool connected, opened;
 	daos_pool_info_t pool_info;
@@ -67,7 +67,7 @@ struct attr_target {
 
 /* --- target.c --- */
 
-/* One name, into name of len bytes. */
+/* Copy the name of a pool or container from text into `name`, which has len bytes. */
 int target_name(struct cli *cli, const char *text, char *name, size_t len);
 /* With both DAOS_PC_RW and DAOS_PC_RO, a user who may not write gets a read-only handle. */
 int target_connect(struct cli *cli, struct target *t, unsigned flags);
@@ -80,7 +80,8 @@ enum { BUSY_TEXT_LEN = 384 };
 const char *busy_advice(int der, const struct target *t, char text[BUSY_TEXT_LEN]);
 enum { OID_TEXT_LEN = 42 };
 char *oid_text(daos_obj_id_t oid, char text[OID_TEXT_LEN]); /* HI.LO */
-/* A number that the character `end` follows, which *ret_end then points at. */
+/* Parse a number that is followed by the character `end`. *ret_end then points at that
+ * character. */
 bool number_parse(const char *text, char end, uint64_t *ret, const char **ret_end);
 
 /* --- query.c --- */
@@ -88,7 +89,7 @@ bool number_parse(const char *text, char end, uint64_t *ret, const char **ret_en
 /* List the pools of the system. *ret_pools must be NULL; call pools_free() in every case. */
 int pools_fetch(struct cli *cli, daos_mgmt_pool_info_t **ret_pools, daos_size_t *ret_nr);
 void pools_free(daos_mgmt_pool_info_t *pools, daos_size_t nr);
-/* *ret is to be freed. */
+/* List the pool's containers. The caller frees *ret. */
 int pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info **ret,
 		     daos_size_t *ret_nr);
 /* Query one numeric property. */
@@ -118,8 +119,9 @@ int snap_resolve(struct cli *cli, const struct target *t, const char *name, cons
 /* --- long_work.c --- */
 
 struct progress progress_begin(const struct cli *cli, const char *what, const char *unit);
-/* A temporary snapshot that outlives its command would keep space for ever. So the signals that end
- * a command wait from ends_defer() until end_if_deferred(); a second one from the user does not. */
+/* Putting off the signals that end a command, because a temporary snapshot that outlives it would
+ * keep space for ever. They wait from ends_defer() until end_if_deferred(). A second signal from
+ * the user ends the command at once. */
 void ends_defer(void);
 bool end_is_deferred(void);
 void end_if_deferred(void);

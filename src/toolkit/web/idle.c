@@ -27,7 +27,8 @@ drop_locked(struct idle_conn *c)
 	list_del(&c->link);
 }
 
-/* c: NULL if there was no memory for it. */
+/* Mark a connection as idle or busy. If too many are idle, the oldest is shut down. c is NULL if
+ * there was no memory for the record. */
 static void
 mark(struct idle_conn *c, bool idle)
 {

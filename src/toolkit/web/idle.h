@@ -1,6 +1,6 @@
 /*
- * A bound on connections that do nothing useful, so that they cannot shut out those that do. Beyond
- * it the oldest one is closed. For any thread.
+ * A limit on the HTTP connections that are idle, so that they cannot shut out the others. Beyond
+ * it, the oldest one is closed. Any thread may call these functions.
  */
 #ifndef TOOLKIT_WEB_IDLE_H
 #define TOOLKIT_WEB_IDLE_H

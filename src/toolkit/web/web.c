@@ -18,7 +18,7 @@ struct web {
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
 };
 
-/* Takes the body. */
+/* Queue a response. It takes over `body`, which must come from malloc(). */
 static enum MHD_Result
 respond(struct MHD_Connection *conn, unsigned code, const char *type, char *body, size_t len)
 {

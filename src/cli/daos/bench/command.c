@@ -27,17 +27,19 @@ enum {
 	TIME_S = 2,
 	TIME_MAX_S = 60,
 	PROCESS_NR = 16,
-	ROUND_NR = 3, /* they divide the time and the space of each rate */
+	/* The rounds in which each rate is measured. They share the rate's time and space. */
+	ROUND_NR = 3,
 	/* The time limit is the larger one of these: */
 	TOTAL_S = 105,
 	TOTAL_PER_PHASE = 50,
-	CLEANUP_S = 10, /* after that limit */
+	CLEANUP_S = 10, /* how long the cleanup may take after that limit */
 	/* A phase takes this part of the free space. That leaves room for replicas, and for what
 	 * the earlier phases have deleted but the servers have not yet freed. */
 	SPACE_DIVISOR = 32,
 	LARGE_BYTES = 1 << 20,
 	SMALL_BYTES = 4096,
-	FILES_PER_SMALL_WRITE = 8, /* as much metadata, if it is stored there */
+	/* A small write that is stored with the metadata takes as much as this many files. */
+	FILES_PER_SMALL_WRITE = 8,
 };
 #define TIME_MIN_S 0.01
 
@@ -57,9 +59,11 @@ enum phase_idx { WRITE, READ, SMALL_WRITE, SMALL_READ, CREATE, STAT, REMOVE, PHA
 
 static const struct phase {
 	const char *name, *key;
-	uint32_t unit;        /* what one operation adds to the rate */
-	enum phase_idx input; /* whose files it uses, if per_input is not 0 */
-	uint32_t per_input;   /* operations for each of that phase */
+	uint32_t unit; /* what one operation adds to the rate: its bytes, or 1 */
+	/* The earlier phase whose files this one uses, if per_input is not 0. */
+	enum phase_idx input;
+	/* The operations of this phase for each operation of the input phase. */
+	uint32_t per_input;
 } phases[PHASE_NR] = {
     [WRITE] = {"write", "write_bytes_per_second", LARGE_BYTES},
     [READ] = {"read", "read_bytes_per_second", LARGE_BYTES, WRITE, 1},
@@ -77,7 +81,9 @@ struct run {
 	struct bench_job job;
 	double seconds;
 	uint32_t round;
-	uint64_t room[PHASE_NR]; /* operations of each process, in the phases that take space */
+	/* For the phases that take space: how many operations each process may make. */
+	uint64_t room[PHASE_NR];
+	/* How many operations each process has made in each phase of this round. */
 	uint64_t done[PHASE_NR][BENCH_PROCESS_MAX];
 	struct progress progress;
 	json_t *report;
@@ -189,6 +195,7 @@ space_ask(struct run *r, struct dfs_space *ret_space, struct dfs_space *ret_pool
 	return rc != 0 ? rc : dfs_space_get(r->f.t.poh, NULL, oid, ret_pool);
 }
 
+/* Work out how many operations each process may make in the phases that take space. */
 static int
 room_plan(struct run *r)
 {
@@ -249,6 +256,7 @@ setting_describe(struct run *r)
 
 /* --- the measurements --- */
 
+/* Run one phase, and add its rate to `result`. Returns false if it has failed. */
 static bool
 phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 {
@@ -261,7 +269,8 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 					      (uint64_t)ROUND_NR * BENCH_WAY_NR * PHASE_NR},
 		      monotonic_ns());
 	job->phase = p->name;
-	/* One process would need much longer for the files that these leave. */
+	/* The removal gets enough time to finish, because the cleanup by one process would need
+	 * much longer for the files that it leaves. */
 	job->seconds = idx == REMOVE ? TOTAL_PER_PHASE * r->seconds : r->seconds / ROUND_NR;
 	for (uint32_t i = 0; i < job->process_nr; i++)
 		job->counts[i] = p->per_input > 0 ? r->done[p->input][i] * p->per_input
@@ -291,7 +300,8 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 	return true;
 }
 
-/* A way that fails, such as the mount on a node without FUSE, does not stop the others. */
+/* Run all phases once in one way: through libdfs, the library or the mount. A way that fails, such
+ * as the mount on a node without FUSE, does not stop the others. */
 static int
 way_measure(struct run *r, enum bench_way way)
 {
@@ -347,7 +357,8 @@ report_give(struct run *r)
 	return 0;
 }
 
-/* Ends the command with the rates that it has, while the main thread waits for the servers. */
+/* The watchdog calls this while the main thread waits for the servers. It ends the command with the
+ * rates that were measured so far. */
 static void
 run_abandon(void *arg)
 {

@@ -23,11 +23,11 @@
 enum { POLL_MS = 10, AWAIT_MS = 500, END_MS = 5000, NUMBER_LEN = 32 };
 
 struct child {
-	pid_t pid; /* 0: it was not started */
-	int fd;    /* its input, output and errors */
+	pid_t pid; /* 0 if it was not started */
+	int fd;    /* a socket that carries its input, output and errors */
 };
 
-/* The first error counts. Returns false. */
+/* Record an error in the job, unless it has one already. Always returns false. */
 static bool __attribute__((format(printf, 2, 3)))
 job_fail(struct bench_job *job, const char *fmt, ...)
 {
@@ -117,8 +117,8 @@ child_await(struct bench_job *job, const struct child *c, const char *wanted,
 	return false;
 }
 
-/* Sends the signal unless it is 0, and waits for their ends. Once the job has failed, it kills
- * those that take too long. */
+/* Send a signal to the children unless it is 0, and wait until they have ended. Once the job has
+ * failed, children that take too long are killed. */
 static void
 children_end(struct bench_job *job, const struct child *all, uint32_t nr, int sig)
 {

@@ -53,7 +53,8 @@ cont_bench_sample_add(json_t *result, const char *key, json_int_t value)
 	json_object_set(result, key, json_array_get(samples, (json_array_size(samples) - 1) / 2));
 }
 
-/* Returns the slowest or the fastest sample. A single sample bounds nothing. */
+/* Return the slowest or the fastest sample. With a single sample the spread is unknown, so that
+ * gives 0 or HUGE_VAL. */
 static double
 bound_of(const json_t *report, const char *way, const char *key, bool fastest)
 {
@@ -78,7 +79,8 @@ advise(json_t *advice, const char *kind, json_t *text)
 	json_array_append_new(advice, json_pack("{s:s,s:o}", "kind", kind, "text", text));
 }
 
-/* Lists the operations in which a way is clearly faster than both others. NULL: there is none. */
+/* List the operations in which a way is clearly faster than both others. Returns NULL if there is
+ * none. */
 static json_t *
 gains_text(const json_t *report, const char *way, const char *other, const char *third)
 {

@@ -1,6 +1,7 @@
 /*
- * The directory is named after the user and the node. Many nodes can thus measure at once, and the
- * next run finds the files of a killed one without a search.
+ * The directory in which `daos container bench` works (scratch.h). It is named after the user and
+ * the node. Many nodes can thus measure at once, and the next run finds the files of a killed one
+ * without a search.
  */
 #include "cli/daos/bench/scratch.h"
 
@@ -20,7 +21,8 @@
 
 enum { WALK_FD_NR = 4 };
 
-/* The name of an abstract socket is a lock that needs no file and ends with its process. */
+/* Keep a second run of this user on this node and container out. The lock is the name of an
+ * abstract socket, which needs no file and ends with its process. */
 static int
 lock_take(const char *cont, struct scratch *s)
 {
@@ -52,8 +54,9 @@ link_read(dfs_t *dfs, const char *path, char target[PATH_MAX])
 	return rc;
 }
 
-/* Moves `real` along the path as libdfs does. In a mount, "/.." and an absolute symbolic link
- * would lead out of the container. */
+/* Resolve a path within the container as libdfs does, and append the result to `real`. A mount
+ * could not be left to do that: there, "/.." and an absolute symbolic link would lead out of the
+ * container. */
 static int
 path_resolve(dfs_t *dfs, const char *path, uint32_t depth, char real[PATH_MAX])
 {

@@ -1,4 +1,7 @@
-/* See watchdog.h. */
+/*
+ * A time limit for `daos container bench`. A thread calls a function when the limit has passed,
+ * even while the command waits in the client library (watchdog.h).
+ */
 #include "cli/daos/bench/watchdog.h"
 
 #include <pthread.h>

@@ -1,8 +1,10 @@
 /*
- * The part of an expression that the servers can test.
+ * Translating an expression of find into a condition that the servers can test, so that they send
+ * fewer entries.
  *
- * Each function returns a condition that holds whenever its question may have the answer yes. It
- * can always return ANY, and does so for what the servers cannot test, and when memory runs out.
+ * Each function returns a condition that holds for at least all entries for which its part of the
+ * expression may be true. It can always return ANY, and does so for what the servers cannot test,
+ * and when memory runs out.
  */
 #include <ctype.h>
 #include <string.h>
@@ -10,7 +12,8 @@
 #include "cli/daos/find/expr.h"
 
 #define ANY NULL
-/* Only directories, which the walk visits in any case. */
+/* A condition that only directories meet. It stands for "no entry", because the walk visits
+ * directories in any case. */
 static const struct dfs_cond none = {.op = DFS_COND_EQ, .field = DFS_FIELD_TYPE, .value = S_IFDIR};
 
 static const struct dfs_cond *
@@ -83,7 +86,8 @@ name_may_be(struct conds *m, const struct expr *e, bool result)
 	    m, (struct dfs_cond){.op = result ? DFS_COND_LIKE : DFS_COND_UNLIKE, .pattern = like});
 }
 
-/* The field is at least, or at most, the value. The servers know only the seconds of a time. */
+/* Make the condition that the field is at least, or at most, the value. The servers know only the
+ * seconds of a time. */
 static const struct dfs_cond *
 bound(struct conds *m, const struct expr *e, enum dfs_cond_op op, int64_t value)
 {
@@ -118,7 +122,7 @@ range_may_be(struct conds *m, const struct expr *e, bool result)
 		      has_hi ? bound(m, e, DFS_COND_GE, e->hi + 1) : &none);
 }
 
-/* May the expression have this result? */
+/* Make a condition that holds for every entry for which the expression may have this result. */
 static const struct dfs_cond *
 may_be(struct conds *m, const struct expr *e, bool result)
 {
@@ -147,7 +151,7 @@ may_be(struct conds *m, const struct expr *e, bool result)
 	}
 }
 
-/* May it run an action? */
+/* Make a condition that holds for every entry for which the expression may run an action. */
 static const struct dfs_cond *
 may_act(struct conds *m, const struct expr *e)
 {

@@ -58,7 +58,7 @@ const struct cli_opt du_opts[] = {
 
 /* --- tables --- */
 
-/* *ret_new: it was not there. NULL: no memory. */
+/* Find an item, or add it and set *ret_new. Returns NULL if memory runs out. */
 static struct item *
 item_get(struct htable *table, const uint64_t key[3], bool *ret_new)
 {
@@ -95,7 +95,7 @@ div_up(uint64_t n, uint64_t unit)
 	return n / unit + (n % unit != 0);
 }
 
-/* Amounts are rounded up, and have one decimal below 10. */
+/* Write an amount such as 1.5K. It is rounded up, and has one decimal below 10. */
 static void
 human_text(uint64_t amount, char text[AMOUNT_TEXT])
 {
@@ -129,7 +129,7 @@ amount_text(const struct du *k, uint64_t amount, char text[AMOUNT_TEXT])
 	return text;
 }
 
-/* path NULL: the grand total. */
+/* Print the amount of a path, or the grand total if path is NULL. */
 static void
 line_print(struct du *k, const char *path, uint64_t amount, uint64_t raw_bytes)
 {
@@ -206,7 +206,7 @@ owners_print(struct du *k)
 
 /* --- counting --- */
 
-/* A pattern may match from any name of the path on. */
+/* Does a pattern of --exclude match? It may match from any component of the path on. */
 static bool
 is_excluded(const struct du *k, const char *path)
 {
@@ -237,7 +237,8 @@ out_of_memory(struct du *k, const struct dfs_found *f)
 	return DFS_WALK_STOP;
 }
 
-/* What has no array is stored with its directory's class. */
+/* Return the space of an entry with replicas and parity. An entry that has no object of its own is
+ * stored with its directory's class. */
 static uint64_t
 raw_bytes_of(const dfs_t *dfs, const struct dfs_found *f)
 {
@@ -255,7 +256,8 @@ raw_bytes_of(const dfs_t *dfs, const struct dfs_found *f)
 			     f->st.st_blocks * 512);
 }
 
-/* Several paths may overlap, so with them every entry is remembered. */
+/* Count an entry once. Files with several names are remembered for that. Several paths may overlap,
+ * so with more than one path every entry is remembered. */
 static enum dfs_walk_next
 visit(struct dfs_walk *w, struct dfs_found *f)
 {

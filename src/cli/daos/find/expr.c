@@ -18,7 +18,7 @@
 struct parser {
 	struct cli *cli;
 	struct program *p;
-	uint32_t next; /* positional */
+	uint32_t next; /* the index of the next positional argument */
 	int64_t now_ns;
 	bool has_action, prunes;
 	reg_syntax_t regex_syntax;
@@ -27,12 +27,14 @@ struct parser {
 
 struct primary {
 	const char *name;
-	/* NULL: it has no argument. Otherwise it completes e, or returns what it expects. */
+	/* Parses the argument into e and returns NULL, or returns a text that says what it expects.
+	 * The pointer is NULL for a word without an argument. */
 	const char *(*take)(struct parser *k, const struct primary *row, const char *arg,
 			    struct expr *e);
 	enum expr_op op;
 	enum dfs_field field;
-	int64_t unit; /* of a time, in seconds. For a pattern, 1: any case. */
+	/* For a time: its unit in seconds. 1 marks a pattern that ignores case, and -maxdepth. */
+	int64_t unit;
 };
 
 static struct expr *
@@ -50,7 +52,7 @@ node(struct parser *k, enum expr_op op, const struct expr *a, const struct expr 
 
 /* --- arguments --- */
 
-/* [+-]N, and the text after it. */
+/* Parse [+-]N. Returns the text after it, or NULL if there is no such number. */
 static const char *
 count_parse(const char *arg, char *ret_sign, int64_t *ret_n)
 {
@@ -62,7 +64,8 @@ count_parse(const char *arg, char *ret_sign, int64_t *ret_n)
 	return isdigit((unsigned char)*arg) && errno == 0 && *ret_n < INT64_MAX ? end : NULL;
 }
 
-/* The values that, rounded up to the unit, are more than, less than or exactly n units. */
+/* Set the range of e to the values that, rounded up to the unit, are more than, less than or
+ * exactly n units. Returns false on overflow. */
 static bool
 range_of_count(struct expr *e, char sign, int64_t n, int64_t unit)
 {
@@ -101,7 +104,8 @@ take_size(struct parser *k, const struct primary *row, const char *arg, struct e
 	return NULL;
 }
 
-/* GNU find rounds an age down to days, but up to minutes. */
+/* Parse the argument of a test such as -mtime. GNU find rounds an age down to days, but up to
+ * minutes. */
 static const char *
 take_age(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
 {
@@ -177,7 +181,8 @@ take_type(struct parser *k, const struct primary *row, const char *arg, struct e
 	return take_type(k, row, arg + 2, others);
 }
 
-/* An octal mode, or clauses such as "ug+rw,o=r", applied to no permissions. -1: neither. */
+/* Parse an octal mode, or clauses such as "ug+rw,o=r", applied to no permissions. Returns -1 if the
+ * text is neither. */
 static long
 mode_parse(const char *p)
 {
@@ -344,7 +349,8 @@ expr_begins(const char *word)
 	       strcmp(word, "!") == 0;
 }
 
-/* The next word, without the second dash of "--name". After an error, or at the end: "". */
+/* Return the next word, without the second dash of "--name". After an error, and at the end, it
+ * returns "". */
 static const char *
 peek(const struct parser *k)
 {

@@ -19,7 +19,7 @@ enum expr_op {
 	EXPR_NAME,
 	EXPR_PATH,
 	EXPR_REGEX,
-	EXPR_RANGE, /* the field, under the mask, lies from lo to hi */
+	EXPR_RANGE, /* the field, masked, lies between lo and hi */
 	EXPR_LINKS, /* the same for the link count */
 	EXPR_EMPTY,
 	EXPR_WEAKER,
@@ -43,6 +43,7 @@ struct expr {
 	int64_t lo, hi; /* times are in nanoseconds */
 };
 
+/* A parsed expression with its global options. */
 struct program {
 	const struct expr *root;
 	uint32_t min_depth, max_depth;
@@ -55,19 +56,20 @@ struct program {
 
 /* Is the word the first of an expression, and no path? */
 bool expr_begins(const char *word);
-/* Parse the positionals from first on into p, which is zeroed. Errors are reported. */
+/* Parse the positional arguments from index `first` on into p, which must be zeroed. It reports its
+ * errors. */
 int expr_parse(struct cli *cli, uint32_t first, struct program *p);
 void program_fini(struct program *p);
 
-/* What the servers can test (cond.c). */
+/* Memory for the part of an expression that the servers can test (cond.c). */
 struct conds {
 	uint32_t nr;
 	size_t text_len;
 	struct dfs_cond v[EXPR_NODES_MAX];
 	char text[4096];
 };
-/* Return a condition that every entry meets on which the program may act; NULL if there is none. It
- * lies in mem, which is zeroed. */
+/* Return a condition for the servers that lets every entry pass on which the program may act. It is
+ * NULL if all must pass. The result lies in mem, which must be zeroed. */
 const struct dfs_cond *expr_cond(const struct program *p, struct conds *mem);
 
 /* Check a format of -printf, and record in p what it uses. Returns the first unknown directive, or

@@ -21,8 +21,10 @@ struct find {
 	struct search s;
 	struct program program;
 	struct conds conds;
-	bool pruned; /* the present entry */
-	bool trial;  /* actions do nothing, and -delete ends the evaluation by setting doomed */
+	bool pruned; /* the walk does not enter the present entry */
+	/* In a trial evaluation, actions do nothing, and -delete ends the evaluation by setting
+	 * `doomed`. */
+	bool trial;
 	bool doomed;
 	uint64_t began_ns;
 };
@@ -84,7 +86,8 @@ in_range(const struct expr *e, int64_t value)
 	return value >= e->lo && value <= e->hi;
 }
 
-/* As on a mount, a directory counts its subdirectories if one request lists it. */
+/* Set the link count of a directory. As on a mount, it counts the subdirectories if one request
+ * lists the directory, and is 1 otherwise. */
 static void
 links_count(struct find *k, struct dfs_found *f)
 {
@@ -96,7 +99,7 @@ links_count(struct find *k, struct dfs_found *f)
 		f->st.st_nlink = nr < 0 ? 1 : 2 + nr;
 }
 
-/* The walk reports a directory that cannot be read. */
+/* Test -empty. A directory that cannot be read counts as not empty, and the walk reports it. */
 static bool
 is_empty(struct find *k, const struct dfs_found *f)
 {
@@ -138,7 +141,7 @@ print(struct find *k, const struct expr *e, struct dfs_found *f)
 	}
 }
 
-/* The directory and the name of an entry. ENOENT: it is the root. */
+/* Open the directory of an entry, and give the entry's name. Returns ENOENT for the root. */
 static int
 place_of(struct find *k, const struct dfs_found *f, dfs_obj_t **ret_dir,
 	 char name[DFS_MAX_NAME + 1])
@@ -173,7 +176,8 @@ is_protected(dfs_obj_t *dir, const char *name)
 	return ((e.flags | known.e.flags) & E_PROTECTED) != 0;
 }
 
-/* Delete the entry, or read its attributes again. It is no error if it has gone or changed. */
+/* Delete the entry, or read its attributes again. Returns whether that was done. No error is
+ * reported if the entry has gone or changed. */
 static bool
 revisit(struct find *k, struct dfs_found *f, bool deletes)
 {
@@ -252,7 +256,8 @@ eval(struct find *k, const struct expr *e, struct dfs_found *f)
 	}
 }
 
-/* A listing may be minutes old, so a file that would be deleted is read again. False: skip it. */
+/* Read the attributes of a file again if the expression would delete it, because a listing may be
+ * minutes old. Returns false if the file is to be skipped. */
 static bool
 refresh_if_doomed(struct find *k, struct dfs_found *f)
 {
@@ -300,7 +305,8 @@ visit(struct dfs_walk *w, struct dfs_found *f)
 								      : DFS_WALK_ON;
 }
 
-/* Files that were read while nothing was recorded look unused. */
+/* Check that access times were recorded for the whole period that the expression tests. Files that
+ * were read while nothing was recorded look unused, so it warns, or refuses to delete. */
 static int
 atimes_check(struct search *s, const char *path)
 {

@@ -49,7 +49,7 @@ time_print(FILE *out, struct timespec t)
 	fprintf(out, "%lld.%09ld0", (long long)t.tv_sec, t.tv_nsec);
 }
 
-/* False: the directive is no part of the path. */
+/* Print the path or a part of it. Returns false if the directive asks for something else. */
 static bool
 path_print(FILE *out, char directive, const struct dfs_found *f, size_t top_len)
 {

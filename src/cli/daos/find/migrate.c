@@ -109,7 +109,7 @@ oid_cmp(const void *a, const void *b)
 	return memcmp(a, b, sizeof(daos_obj_id_t));
 }
 
-/* Without memory a file may be counted twice. */
+/* Has this file been seen under another name? If memory runs out, a file may be counted twice. */
 static bool
 is_further_name(struct migrate *k, const struct dfs_found *f)
 {

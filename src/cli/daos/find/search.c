@@ -97,7 +97,8 @@ walk_progress(struct dfs_walk *w)
 	progress_tell(&s->progress, (struct progress_count){.done = w->scanned_nr}, monotonic_ns());
 }
 
-/* A symbolic link at the end of the path is not followed. Returns an errno value. */
+/* Find the container that holds a path, the path within it, and the mounts below it. A symbolic
+ * link at the end of the path is not followed. Returns an errno value. */
 static int
 path_resolve(const char *path, struct fs_target *f, struct mounts *ret_mounts)
 {
@@ -138,7 +139,7 @@ unmount(struct search *s)
 	return rc;
 }
 
-/* Paths in a row share the mount of their container. */
+/* Mount the container of `f`, unless the previous path was in the same one. */
 static int
 mount_for(struct search *s, const struct fs_target *f)
 {

@@ -13,26 +13,29 @@ struct search {
 	uint64_t cont_id;     /* the same for all paths in one container or snapshot */
 	bool stopped;         /* no further path is walked */
 	bool writes;
-	/* Before each path, with dfs set; may be NULL. It reports its error, which ends the
-	 * command. */
+	/* Called before each path, with dfs set. It reports its own error, which ends the command.
+	 * May be NULL. */
 	int (*begin)(struct search *s, const char *path);
-	/* After the last of the paths in a row that are in one container; the same holds. */
+	/* Called after the last of several paths in a row that are in one container. It is
+	 * otherwise like begin(). */
 	int (*end)(struct search *s);
 	struct fs_target mounted;
 	struct mounts mounts; /* inside the path that is being walked */
-	size_t top_len;       /* of that path */
-	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f); /* the command's */
+	size_t top_len;       /* the length of that path */
+	/* The command's own walk.visit. */
+	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f);
 	uint32_t path_nr;
 	uint64_t failed_nr;
 	char first_failure[512];  /* for the error in JSON */
-	struct progress progress; /* a command that sets it also tells it */
+	struct progress progress; /* a command that sets this must also update it */
 };
 
 /* Walk the first arg_nr positionals and each --path, or else the current directory. What cannot be
  * read is reported at once, and fails the command at the end. */
 int search_run(struct search *s, uint32_t arg_nr);
 void search_fail(struct search *s, const char *path, int rc);
-/* Is it a link to another container? The user is told that the walk does not follow it. */
+/* Is the entry a link to another container? If so, the user is told that the walk does not follow
+ * it. */
 bool search_leads_away(struct search *s, const struct dfs_found *f);
 /* Return where the results go. */
 FILE *search_out(struct search *s);

@@ -1,4 +1,7 @@
-/* Compares drives and links with their like, and finds the limit of the whole: see judge.h. */
+/*
+ * Judging the results of `dmg system bench` (judge.h). It compares each drive and link with others
+ * of its kind, and finds what limits the system as a whole.
+ */
 #include "cli/dmg/bench/judge.h"
 
 #include <string.h>
@@ -50,7 +53,8 @@ bench_value_text(const json_t *item, const char *key, char text[BYTES_STR_LEN])
 
 /* --- what is typical --- */
 
-/* Of two values in the middle, the better one counts. */
+/* Compute the median of each measure over the items. Of two values in the middle, the better one
+ * counts. */
 static json_t *
 medians_of(const json_t *items)
 {
@@ -101,7 +105,8 @@ groups_compare(json_t *items, bool by_model)
 	}
 }
 
-/* The only drive of its model keeps the medians of all drives with its roles. */
+/* The second pass compares drives of the same model. The only drive of its model keeps the medians
+ * from the first pass, which are those of all drives with its roles. */
 void
 bench_compare(json_t *items)
 {
@@ -297,14 +302,16 @@ struct candidate {
 	bool is_slow, is_taken;
 };
 
-/* A pair is as slow as its slower link, so a slow partner is the last choice. */
+/* Choose the link that `me` is measured against, or return nr if there is none. A pair is as slow
+ * as its slower link, so a slow partner is the last choice. */
 static size_t
 partner_of(const struct candidate *all, size_t nr, size_t me)
 {
 	enum { COST_MET = 100, COST_SLOW = 10000 };
 	size_t best = nr, best_cost = SIZE_MAX;
 
-	/* From the opposite side on, so that the links that remain are of different servers. */
+	/* The search begins at the opposite side of the list, so that the links that remain belong
+	 * to different servers. */
 	for (size_t k = 0; k < nr; k++) {
 		size_t i = (me + nr / 2 + k) % nr;
 		size_t cost = json_array_size(all[i].met) + (all[i].is_slow ? COST_SLOW : 0);
@@ -322,7 +329,8 @@ partner_of(const struct candidate *all, size_t nr, size_t me)
 	return best;
 }
 
-/* Returns the link that still wants a partner and has had the fewest, or nr. */
+/* Return the link that still needs a partner and has had the fewest partners, or nr if there is
+ * none. */
 static size_t
 next_to_choose(const struct candidate *all, size_t nr, bool only_slow)
 {

@@ -1,6 +1,7 @@
 /*
- * The decisions of `dmg system bench`, which need no server. Drives and links are the objects of
- * the command's JSON report (docs/man/dmg.8).
+ * How `dmg system bench` judges its measurements. These functions need no server. Drives and links
+ * are the objects of the command's JSON report (docs/man/dmg.8), and "the whole" is the measurement
+ * that uses both at once.
  */
 #ifndef CLI_DMG_BENCH_JUDGE_H
 #define CLI_DMG_BENCH_JUDGE_H
@@ -14,11 +15,11 @@
 void bench_compare(json_t *items);
 /* Returns whether one of its values is clearly worse than the typical one. */
 bool bench_is_slow(const json_t *item);
-/* Takes the better values of another measurement. After bench_compare(), only slow values change.
- */
+/* Merges a second measurement into item, keeping the better values. After bench_compare(), only
+ * slow values change. */
 void bench_improve(json_t *item, const json_t *again);
-/* Returns a rate for a sum. What was measured again had the system to itself, so it counts as
- * typical at most. */
+/* Returns a rate for adding up. A drive or link that was measured again had the system to itself,
+ * so it counts with the typical rate at most. */
 uint64_t bench_rate_together(const json_t *item, const char *key);
 /* Adds a finding for each drive and link that is slow, and for each drive without a result. */
 void bench_judge(json_t *report);
@@ -34,12 +35,13 @@ struct bench_totals {
 };
 /* Returns what limits the whole: "drives", "network", "processors" or "unclear". */
 const char *bench_limit(const struct bench_totals *t);
-/* Returns the sample of the whole with the median rate, and adds all rates as "samples". Its
- * "limit" is "unclear" unless there are several, and all have the same. */
+/* Returns the sample of the whole that has the median rate, with all rates added as "samples". Its
+ * "limit" is "unclear" unless there are several samples, and all have the same limit. */
 json_t *bench_agree(const json_t *samples);
 
 /* Pairs links of different servers for one round, and returns [[index, index], ...]. A link gets a
- * new partner if it can. met: an array that is empty before the first round. */
+ * new partner if it can. `met` records the earlier pairs, and is an empty array before the first
+ * round. */
 json_t *bench_pairs(const json_t *links, json_t *met, bool only_slow);
 
 /* Formats a rate or a latency of the report, or gives "-". Returns text. */

@@ -1,7 +1,8 @@
 /*
- * The three parts of the benchmark. They take turns, so that a passing load spoils one sample of
- * each instead of all of one. The number of steps does not depend on the number of servers. A drive
- * or link that seems slow is measured again while the others rest, and its best value counts.
+ * The three measurements of `dmg system bench`: the drives, the network links, and both together.
+ * They take turns, so that a passing load spoils one sample of each instead of all of one. The
+ * number of steps does not depend on the number of servers. A drive or link that seems slow is
+ * measured again while the others rest, and its best value counts.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -171,7 +172,8 @@ pair_note(struct bench *b, json_t *from, json_t *to, const json_t *results)
 	link_improve(to, "receive_bytes_per_second", rate);
 }
 
-/* The directions take turns, because a full link delays the acknowledgements of the other one. */
+/* Measure both directions of each pair of links. They take turns, because a full link delays the
+ * acknowledgements of the other direction. */
 static int
 pairs_measure(struct bench *b, const json_t *pairs)
 {
@@ -203,7 +205,8 @@ links_measure(struct bench *b, json_t *met, bool only_slow, int round)
 
 /* --- the whole --- */
 
-/* All engines use the same distances, so each is chosen equally often. */
+/* Choose the ranks on other servers with which engine `me` exchanges data. All engines use the same
+ * distances in the list, so each is chosen equally often. */
 static json_t *
 peers_of(const json_t *engines, size_t me)
 {

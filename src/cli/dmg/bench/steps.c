@@ -13,7 +13,7 @@
 enum {
 	RANK_TEXT_LEN = 24,
 	START_MS = 4000,  /* for an engine to accept a step */
-	LATE_MS = 12000,  /* beyond the step's own time */
+	LATE_MS = 12000,  /* how long a step may take beyond its own time */
 	ANSWER_MS = 3000, /* for a server, after it has waited for its engines */
 	/* The time limit is the larger one of these: */
 	TOTAL_MS = 110000,
@@ -86,7 +86,8 @@ rank_leave_out(struct bench *b, const json_t *engine, const char *why)
 
 /* --- the survey --- */
 
-/* The engines of a server that use the same interface share a link. */
+/* Add a server, its joined engines and its links to the report. The engines of a server that use
+ * the same interface share a link. */
 static void
 server_add(struct bench *b, const char *name, json_t *server, const json_t *joined)
 {

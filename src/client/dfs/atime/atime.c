@@ -1,4 +1,7 @@
-/* When an access is recorded, and which time a file then has. */
+/*
+ * The access time of a file: when an open records one, and how the record and the inode give the
+ * time that stat shows. README.md has the rules, and blocks.h the cache of records.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,13 +12,16 @@
 #include "client/dfs/core/helper_memory.h"
 #include "client/dfs/core/snapshots.h"
 
+/* Can this entry have a record? Only files and symbolic links can, if the container records
+ * accesses. */
 static bool
 has_record(const dfs_t *dfs, const struct dfs_entry *e)
 {
 	return dfs->atimes_since_ns != 0 && (S_ISREG(e->mode) || S_ISLNK(e->mode));
 }
 
-/* The tag orders an access and a setting of the time that are too close for clocks to tell. */
+/* Was the record made after the inode's atime was last set? The record's tag shows that, even if
+ * the two are too close for clocks to tell. With another tag, the record must be clearly later. */
 static bool
 record_counts(const struct dfs_entry *e, uint64_t record)
 {
@@ -24,6 +30,7 @@ record_counts(const struct dfs_entry *e, uint64_t record)
 				   (uint64_t)e->atime_set_s + ATIME_SLACK_S);
 }
 
+/* Return the later of the inode's time and the record's. */
 static struct timespec
 time_by(const struct dfs_entry *e, uint64_t record)
 {
@@ -97,7 +104,7 @@ atime_read(dfs_t *dfs, const struct dfs_entry *e, uint64_t since_ns, struct time
 	return rc;
 }
 
-/* The rule of relatime, but for one update in a day at most. */
+/* Record an access by the rule of relatime, but at most once a day. */
 static void
 access_record(dfs_t *dfs, const struct dfs_entry *e)
 {
@@ -166,7 +173,8 @@ gap_read(dfs_t *dfs, uint64_t *ret_ns)
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
 }
 
-/* A rollback discards the records since its snapshot. */
+/* The records are complete only since the last rollback, which has discarded those after its
+ * snapshot, and since the last time that one found no space. */
 int
 dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns)
 {

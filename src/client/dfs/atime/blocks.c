@@ -1,4 +1,7 @@
-/* Caching the blocks of access times, and storing their changed records lazily. */
+/*
+ * A mount's cache of the blocks of access times (README.md). Changed records are stored later, in
+ * rounds. After each round the mount pauses, so that storing takes a small share of its time.
+ */
 #include "client/dfs/atime/blocks.h"
 
 #include <stdlib.h>
@@ -10,16 +13,19 @@
 #include "client/dfs/core/exit.h"
 
 enum {
-	BLOCK_MAX = 8192, /* of 2.4 KB; more only while all have changes */
+	BLOCK_MAX = 8192, /* blocks of 2.4 KB; more are kept only while all have changes */
 	BUCKET_NR = 4096,
+	/* Blocks that are stored at the same time. */
 	LANE_NR = 16,
-	RECENT_MS =
-	    3000, /* and 10 ms for each block, so stat reads 100 again in a second at most */
+	/* stat trusts a block for RECENT_MS, plus RECENT_MS_PER_BLOCK for each cached block. It
+	 * therefore reads at most 100 blocks again in a second. */
+	RECENT_MS = 3000,
 	RECENT_MS_PER_BLOCK = 10,
-	LAZY_MS = 2000, /* before records that are not urgent are stored */
+	LAZY_MS = 2000, /* the delay before records that are not urgent are stored */
+	/* The next round waits for this many times the duration of the last. */
 	PAUSE_FACTOR = 50,
 	PAUSE_MAX_MS = 30000,
-	BURST_MS = 200, /* of pauses that a quiet mount may skip */
+	BURST_MS = 200, /* a quiet mount may skip this much of a pause */
 	EXIT_WAIT_MS = 5000,
 };
 
@@ -35,26 +41,27 @@ struct block {
 	_Atomic uint32_t number;
 	_Atomic bool unreadable;
 	_Atomic uint64_t records[ATIME_BLOCK_FILES];
-	struct list link; /* of clean or changed, unless it is being stored */
+	struct list link; /* in `clean` or `changed`, unless it is being stored */
 	bool storing;
 	uint32_t changed_nr;
 	bool changed[ATIME_BLOCK_FILES];
 };
 
-/* Changes under DFS_LOCK_ATIMES. */
+/* A mount's cache. It changes only under DFS_LOCK_ATIMES. */
 struct atimes {
-	struct list link; /* of all_mounts */
+	struct list link; /* in all_mounts */
 	dfs_t *dfs;
 	struct list clean, changed; /* oldest first */
 	_Atomic uint32_t block_nr, changed_nr;
 	_Atomic uint64_t reuse_nr; /* odd while a block gets another id */
-	_Atomic uint64_t due_ns;   /* of the changed blocks */
-	_Atomic uint64_t
-	    paused_ns;    /* until then, storing would take more than its share of the time */
-	uint64_t process; /* that made the last change */
+	_Atomic uint64_t due_ns;   /* when the changed blocks should be stored */
+	/* Until this time, storing would take more than its share of the mount's time. */
+	_Atomic uint64_t paused_ns;
+	uint64_t process; /* the process that made the last change */
 	_Atomic bool tended, failing;
-	uint64_t urgent_ns,
-	    stored_ns; /* of the last urgent change; when the last complete round began */
+	/* The time of the last urgent change, and the beginning of the last round without an
+	 * error. */
+	uint64_t urgent_ns, stored_ns;
 	struct block *_Atomic buckets[BUCKET_NR];
 };
 
@@ -130,7 +137,8 @@ block_reuse_locked(struct atimes *a, struct block_id id)
 	return b;
 }
 
-/* NULL: there is no memory, or too many changes cannot be stored. */
+/* Find or add a block. NULL: there is no memory, or too many blocks have changes that cannot be
+ * stored. */
 static struct block *
 block_get_locked(dfs_t *dfs, struct block_id id)
 {
@@ -334,7 +342,8 @@ records_prune(dfs_t *dfs, uint64_t lo, uint32_t number, const uint8_t *kept)
 
 /* --- storing --- */
 
-/* What should replace a stored record. Another process may have recorded an access today. */
+/* Return the record that should replace the stored one. That stays if another process has already
+ * recorded an access today. */
 static uint64_t
 record_merge(uint64_t stored, uint64_t own)
 {
@@ -345,7 +354,8 @@ record_merge(uint64_t stored, uint64_t own)
 	if (stored >= own || (stored != 0 && record_tag(stored) == record_tag(own) &&
 			      own_ns - atime_record_ns(stored) < ATIME_DAY_NS - ATIME_SECOND_NS))
 		return stored;
-	/* The targets take only present times from a reader. */
+	/* The targets accept only the present time from a reader, so a record that has waited too
+	 * long is renewed. */
 	return own_ns + ATIME_SLACK_S / 4 * ATIME_SECOND_NS < dc_clock_ns(true) ? record_of_now(own)
 										: own;
 }
@@ -394,8 +404,8 @@ struct round {
 	int rc;
 };
 
-/* A block that fails goes to the end of the queue. A round does not wait for absent servers twice.
- */
+/* Store changed blocks until the round is over. Several of these run at once. A block that fails
+ * goes to the end of the queue. A round does not wait for absent servers twice. */
 static int
 round_lane(void *arg, uint32_t lane)
 {
@@ -443,7 +453,7 @@ records_store(struct atimes *a, bool only_if_due)
 	paused_ns = max(a->paused_ns, r.began_ns);
 	if (!only_if_due || is_due(a, r.began_ns))
 		r.left_nr = a->changed_nr;
-	if (r.left_nr > 0) /* for other threads */
+	if (r.left_nr > 0) /* so that other threads start no round meanwhile */
 		a->paused_ns = r.began_ns + PAUSE_MAX_MS * MS_NS;
 	dfs_unlock(DFS_LOCK_ATIMES);
 	if (r.left_nr == 0)

@@ -89,7 +89,8 @@ atime_prune_run(const struct atime_prune *p, dfs_t *dfs)
 	for (size_t i = 0; rc == 0 && i < p->nr; i++) {
 		const struct pruned_block *b = &p->blocks[i];
 
-		/* A reader can store a key in a second object. Only one entry has the bits then. */
+		/* The same key can be listed twice, because a reader can store it in a second
+		 * object. Only the entry that bsearch() finds has the bits. */
 		if (b == bsearch(b, p->blocks, p->nr, sizeof(*b), block_cmp))
 			rc = records_prune(dfs, b->lo, b->number, b->kept);
 	}

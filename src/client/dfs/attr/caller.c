@@ -1,4 +1,7 @@
-/* Who the calling thread is. A thread may change that between two calls, so nothing is cached. */
+/*
+ * The ids, groups, capabilities and umask of the calling thread. A thread may change them between
+ * two calls, so nothing is cached.
+ */
 #include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +27,7 @@ caller_gid(bool real)
 	return real ? getgid() : (gid_t)setfsgid((gid_t)-1);
 }
 
-/* group_member() needs more stack than a coroutine has. */
+/* It does not use group_member(), which needs more stack than a coroutine has. */
 bool
 caller_in_group(gid_t gid, bool real)
 {
@@ -58,7 +61,8 @@ caller_capable(int capability, bool real)
 	return ((real ? set->permitted : set->effective) & CAP_TO_MASK(capability)) != 0;
 }
 
-/* umask() reads the mask by changing it, which other threads would notice. */
+/* Read the mask from /proc if possible. umask() reads it by changing it, which other threads would
+ * notice. */
 mode_t
 caller_umask(void)
 {

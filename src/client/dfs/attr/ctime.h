@@ -1,4 +1,7 @@
-/* For restores. The S3 gateway trusts an object's stored ETag only while the ctime is unchanged. */
+/*
+ * Giving a restored file its old ctime. That matters to the S3 gateway, which trusts an object's
+ * stored ETag only while the ctime is unchanged.
+ */
 #ifndef CLIENT_DFS_ATTR_CTIME_H
 #define CLIENT_DFS_ATTR_CTIME_H
 

@@ -1,4 +1,7 @@
-/* A mount that checks the permissions of a given user, for a service that has many. */
+/*
+ * Checking permissions for a given user instead of the calling thread. A service that acts for many
+ * users needs that.
+ */
 #ifndef CLIENT_DFS_ATTR_IDENTITY_H
 #define CLIENT_DFS_ATTR_IDENTITY_H
 
@@ -13,7 +16,7 @@ struct dfs_identity {
 	bool overrides; /* it has CAP_DAC_OVERRIDE; uid 0 also has the thread's capabilities */
 };
 
-/* dfs_check_permissions() for this user instead of the calling thread, unless it is NULL. It must
+/* dfs_check_permissions() for the user `who`, or with NULL for the calling thread. *who must
  * outlive the mount. The servers still apply the rights of the container's handle. */
 __attribute__((visibility("default"))) void dfs_act_as(dfs_t *dfs, const struct dfs_identity *who);
 

@@ -19,13 +19,13 @@
 
 enum { USUAL_ACL_BYTES = 1024 };
 
-/* What a rule decides on. */
+/* The arguments of a rule, which is a function that decides one check. */
 struct request {
 	dfs_t *dfs;
 	struct dfs_inode *inode;
 	struct dfs_entry e;
 	int access;
-	bool real; /* as in user_uid(dfs, ) */
+	bool real; /* use the real ids, as access() does */
 	const void *arg;
 };
 
@@ -84,7 +84,8 @@ owners_are_mapped(const struct dfs_entry *e)
 	return dfs_id_is_mapped(ID_USER, e->uid) && dfs_id_is_mapped(ID_GROUP, e->gid);
 }
 
-/* An inode that is gone is judged by what it was. */
+/* Apply a rule to the remembered inode, and read the inode again if that is old or the rule
+ * refuses. An inode that is gone is judged by what it was. */
 static int
 decide(struct request *r, int (*rule)(const struct request *r))
 {
@@ -128,6 +129,7 @@ may_keep_setgid(const dfs_t *dfs, gid_t gid)
 
 /* --- reading, writing and searching --- */
 
+/* Do the caller's capabilities grant the access, whatever the mode says? */
 static bool
 overrides(const struct request *r)
 {
@@ -168,7 +170,8 @@ in_group(void *arg, gid_t gid)
 	return user_in_group(r->dfs, gid, r->real);
 }
 
-/* ENODATA: the inode has no ACL. The first byte of a stored attribute is not part of it. */
+/* Check the access by the inode's ACL. ENODATA: it has none. The first byte of a stored attribute
+ * is not part of the value. */
 static int
 acl_rule(const struct request *r)
 {
@@ -197,7 +200,8 @@ bits_grant(mode_t bits, int access)
 	return ((mode_t)access & ~bits & 7) == 0;
 }
 
-/* As in Linux, an ACL does not count while its mask is empty. */
+/* Check the access by the mode and the ACL. As in Linux, an ACL does not count while its mask is
+ * empty. */
 static int
 access_rule(const struct request *r)
 {
@@ -293,8 +297,9 @@ entry_of(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_entry *
 	return rc;
 }
 
-/* A name that is taken is reported before a directory that is not writable. The hidden name of an
- * unfinished file could never leave an append-only directory, so its writer is refused at once. */
+/* Check the permission to add a name. A name that is taken is reported before a directory that is
+ * not writable. The hidden name of an unfinished file could never leave an append-only directory,
+ * so its writer is refused at once. */
 static int
 may_add(dfs_t *dfs, struct dfs_inode *dir, const char *name)
 {
@@ -331,7 +336,8 @@ may_create(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_new *
 	return 0;
 }
 
-/* As with the usual setting of fs.protected_hardlinks. */
+/* Check the permission to make a hard link, as Linux does with the usual setting of
+ * fs.protected_hardlinks. */
 static int
 link_rule(const struct request *r)
 {
@@ -357,7 +363,8 @@ may_link(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char 
 	return decide(&(struct request){.dfs = dfs, .inode = inode}, link_rule);
 }
 
-/* The inode is the directory, and arg the name. A name that does not exist is no obstacle. */
+/* Check the permission to remove a name. The inode is the directory, and arg the name. A name that
+ * does not exist is no obstacle. */
 static int
 removal_rule(const struct request *r)
 {

@@ -1,6 +1,7 @@
 /*
- * The permission checks of a mount that has them (dfs_check_permissions()). On any other mount all
- * of these check only E_PROTECTED of a directory, and change nothing. Results are errno values.
+ * Linux's permission checks, for a mount that has called dfs_check_permissions(). On any other
+ * mount these functions change nothing, and check only a directory's immutable and append-only
+ * flags (E_PROTECTED). Results are errno values.
  */
 #ifndef CLIENT_DFS_PERMIT_H
 #define CLIENT_DFS_PERMIT_H
@@ -20,7 +21,8 @@ mode_t caller_umask(void);
 
 /* --- permit.c --- */
 
-/* Return entry_refusal() of the remembered inode, but read that again before a refusal. */
+/* Return EPERM if the inode has one of these flags of E_PROTECTED. It uses the remembered inode,
+ * but reads that again before it refuses. */
 int inode_refusal(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags);
 int may_access(dfs_t *dfs, struct dfs_inode *inode, int access);
 /* Check the permission for an open() with these flags. */
@@ -33,9 +35,9 @@ int may_list(dfs_t *dfs, dfs_obj_t *dir, bool with_attrs);
 int may_create(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_new *what);
 int may_link(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
 int may_remove(dfs_t *dfs, struct dfs_inode *dir, const char *name);
-/* Check the permission to give the place of the regular file e to a file with the same mode and
- * ACL. *ret_keeps_owner: the new file may have e's owner and group. EKEYREJECTED: it may not, and
- * with the caller's, e's owner would lose access or somebody would gain it. */
+/* Check the permission to replace the regular file e by a new file with the same mode and ACL.
+ * *ret_keeps_owner tells whether the new file may get e's owner and group. Otherwise it gets the
+ * caller's, and the result is EKEYREJECTED if that could change who has access. */
 int may_replace(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_entry *e,
 		bool has_acl, bool *ret_keeps_owner);
 int may_rename(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_inode *new_dir,

@@ -5,7 +5,7 @@
 
 #include "client/dfs/dfs_ext.h"
 
-/* dfs_osetattr() for such a directory. ENOENT: obj is none. */
+/* dfs_osetattr() for such a directory. ENOENT: obj is not a removed directory. */
 __attribute__((visibility("default"))) int dfs_removed_setattr(dfs_obj_t *obj,
 							       const struct stat *st, int flags);
 

@@ -1,4 +1,8 @@
-/* What the rest of libdfs needs to know of write-behind (README.md). */
+/*
+ * The functions that the files of write-behind share, and those that an unmount calls. README.md
+ * has the protocol. ../delayed/state.h has the structs, and defines a delay, a sealed buffer and
+ * the host.
+ */
 #ifndef CLIENT_DFS_BEHIND_H
 #define CLIENT_DFS_BEHIND_H
 
@@ -17,17 +21,19 @@ int buffers_pass(struct behind *b);
 bool buffers_drop(struct delay *dl);
 /* Return the file's open buffer, which is new if it had none. NULL: there is no memory. */
 struct buffer *buffer_open(struct delay *dl);
-/* Can the open buffer take the range without being sealed? */
+/* Can the open buffer take a write of this range without being sealed first? */
 bool buffer_takes(const struct delay *dl, off_t off, size_t size);
 int buffer_add(struct buffer *buf, const char *data, size_t size, off_t off);
 /* Does a write have to wait for a sealed buffer? */
 bool buffers_block(const struct delay *dl, off_t off, size_t size);
 void buffer_seal(struct delay *dl);
-/* May the file's buffers outlast the running call? If not, the call has to wait for them. */
+/* May the running call return while the file's buffers are not yet in the log or stored? If not, it
+ * has to wait for them. */
 bool buffers_may_stay(struct delay *dl);
 /* Store the last buffer and the attributes. It releases the lock meanwhile. */
 void buffers_end(struct delay *dl);
-/* Make later changes wait for the file's buffers, which they otherwise do only for the owner's. */
+/* Set whether a program has seen the file's delayed attributes. Later changes then wait for its
+ * buffers, as they do for those of behind->owner. */
 void delay_see(struct delay *dl, bool seen);
 /* Tell the host whether the file has something to store. */
 void delay_count(struct delay *dl);
@@ -48,8 +54,8 @@ void delay_fail(struct delay *dl, int err);
 bool delay_watch_start(struct delay *dl);
 /* For struct buffer_ops. */
 void delay_recalled(struct delay *dl);
-/* Return the delegation of the delay's home once the changes are stored. The caller must not hold
- * the lock. */
+/* Release the delegation by which other clients recall the delay, once the changes are stored. The
+ * caller must not hold the lock. */
 void delay_release(struct delay *dl);
 
 /* --- store.c --- */

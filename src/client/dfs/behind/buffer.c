@@ -1,13 +1,14 @@
 /*
- * The buffers of new files. A file's changes collect in its open buffer, which is then sealed and
- * stored under the session that the file's entry names.
+ * The buffers of write-behind. README.md has the protocol, and ../delayed/state.h the terms. A
+ * file's changes collect in its open buffer, which is then sealed and stored under the session that
+ * the file's entry names.
  *
- * Without the log, each sealed buffer has a job of its own. No two of them overlap, and
- * whoever takes the file from a dead mount cuts it at the first one that is missing.
- * With the log, one job passes them on in order. Only one file, the *owner*, may
- * then have buffers whose calls have returned, and any other change first waits for those. A call
- * on another file waits for its own buffer. Changes thus reach the log in the order of their calls,
- * and calls that overlap share no lock.
+ * Without the log, each sealed buffer has a job of its own. No two of them overlap, and whoever
+ * takes the file from a dead mount cuts it at the first one that is missing. With the log, one job
+ * passes them on in order. Only one file, the *owner*, may then have buffers whose calls have
+ * returned, and any other change first waits for those. A call on another file waits for its own
+ * buffer. Changes thus reach the log in the order of their calls, and calls that overlap share no
+ * lock.
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/inode/holes.h"
@@ -48,7 +49,7 @@ buffers_may_stay(struct delay *dl)
 	return !b->ordered || !dl->counted || b->owner == dl->inode;
 }
 
-/* It releases the lock meanwhile. */
+/* Free a buffer. The caller holds the lock, which is released meanwhile. */
 static void
 buffer_free(struct delay *dl, struct buffer *buf)
 {
@@ -77,7 +78,8 @@ sealed_store(struct buffer *buf)
 	uint64_t bound;
 	int rc;
 
-	/* After a failure only the end remains, which lets other clients stop waiting. */
+	/* After a failure, only the buffer that ends the delay is still stored, so that other
+	 * clients stop waiting. */
 	if (dl->failed) {
 		extents_clear(&buf->writes);
 		buf->flags = 0;
@@ -141,6 +143,7 @@ overlaps_sealed(const struct delay *dl, off_t off, size_t size)
 	return false;
 }
 
+/* Move the open buffer to the end of the sealed ones. */
 static void
 open_take(struct delay *dl)
 {
@@ -157,7 +160,7 @@ open_take(struct delay *dl)
 	list_push_back(&dl->sealed, &buf->link);
 }
 
-/* If no job can be had, whoever waits for a buffer tries again. */
+/* If no job can be started, the buffer stays as it is, and whoever waits for it tries again. */
 void
 buffer_seal(struct delay *dl)
 {
@@ -172,7 +175,8 @@ buffer_seal(struct delay *dl)
 		dl->passing = b->ops->start(b->host, sealed_job, first) == 0;
 }
 
-/* Seal what the owner has delayed until since_ns. Returns whether any of it is yet to be passed. */
+/* Seal the owner's buffer if it began before since_ns. Returns whether any such buffer has yet to
+ * reach the log. */
 static bool
 owner_is_behind(struct behind *b, uint64_t since_ns)
 {
@@ -193,7 +197,8 @@ owner_is_behind(struct behind *b, uint64_t since_ns)
 	return behind;
 }
 
-/* The caller may be one of several coroutines of a job, which the host cannot wake. */
+/* This polls, because the caller may be one of several coroutines of a job, which the host cannot
+ * wake. */
 int
 buffers_pass(struct behind *b)
 {
@@ -254,8 +259,9 @@ buffer_open(struct delay *dl)
 	return dl->open;
 }
 
-/* The log would store a buffer that leaves its chunk as a transaction, which has no parity. So only
- * the one call that crosses the border goes that way. */
+/* Would a write up to `end` make an erasure-coded file's buffer span two chunks? The log would
+ * store that as a transaction, which writes replicas instead of parity. So only the one call that
+ * crosses the border should be stored that way. */
 static bool
 leaves_chunk(const struct delay *dl, const struct extents *x, off_t end)
 {
@@ -276,7 +282,8 @@ buffer_takes(const struct delay *dl, off_t off, size_t size)
 		(off != buf->writes.high || !leaves_chunk(dl, &buf->writes, off + (off_t)size)));
 }
 
-/* After a crash, the cut looks for holes only near the end of the array. The entry of a small file
+/* Could a crash leave a hole that recovery would miss, if a write up to `end` were stored before a
+ * sealed buffer? Recovery looks for holes only near the end of the array. The entry of a small file
  * would have zeros in place of a hole. */
 static bool
 would_hide_hole(const struct delay *dl, off_t end)

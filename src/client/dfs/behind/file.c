@@ -1,6 +1,7 @@
 /*
- * The calls on a new file whose changes are delayed. That lasts until the file is closed, or
- * another client wants it. Meanwhile the mount answers for its size and attributes.
+ * Write-behind's calls on a file whose changes are delayed (README.md; ../delayed/state.h has the
+ * terms). The delay lasts until the file is closed, or another client wants it. Meanwhile the mount
+ * answers for its size and attributes.
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/core/cache_size.h"
@@ -12,12 +13,13 @@ enum {
 	BUFFER_MAX_BYTES = 4 << 20,
 	MOUNT_MAX_BYTES = 224 << 20,
 	FILES_MAX = 1024,
-	CHUNKS_MAX = 1024, /* of one delayed write */
-	SHARED_NR = 8,     /* writes of one file, after which it has the mount to itself again */
+	CHUNKS_MAX = 1024, /* the most chunks of one delayed write */
+	SHARED_NR = 8, /* writes in a row to one file, after which it counts as the only writer */
 	LARGE_BYTES = 512 << 10,
 };
 
-/* A read-only mount may have stopped waiting for the file meanwhile, without a fence. */
+/* Has the delay's job not run for longer than a lease? A read-only mount may then have stopped
+ * waiting for the file, without having the session fenced. */
 static bool
 was_absent(const struct delay *dl)
 {
@@ -53,7 +55,8 @@ delay_enter(const dfs_obj_t *obj, int *ret_rc)
 	return NULL;
 }
 
-/* As delay_enter(), for a change. That comes after those of other files. */
+/* delay_enter() for a change. It first waits until the delayed changes of other files are in the
+ * log. */
 static struct delay *
 change_enter(const dfs_obj_t *obj, int *ret_rc)
 {
@@ -71,8 +74,9 @@ is_dense(const dfs_obj_t *obj)
 	return obj->inode->delay != NULL && (inode_entry(obj->inode).flags & E_DENSE) != 0;
 }
 
-/* With the lock, which it releases. A file with E_DENSE gets a hole only after its delay. If a
- * fence has kept the delay from clearing that flag, the mount takes the file as any other would. */
+/* End the delay before a call makes a hole, which a file with E_DENSE must not have. The caller
+ * holds the lock, which is released. If a fence has kept the delay from clearing that flag, the
+ * mount takes the file over as any other client would. */
 static int
 delay_end_for_hole(const dfs_obj_t *obj, struct delay *dl)
 {
@@ -110,7 +114,7 @@ drain(struct delay *dl, bool reads)
 	return rc;
 }
 
-/* --- room --- */
+/* --- reserving space --- */
 
 static bool
 entry_room_take(struct delay *dl, size_t body_len, struct room **room)
@@ -121,7 +125,7 @@ entry_room_take(struct delay *dl, size_t body_len, struct room **room)
 
 	if (place_last(dfs, dl->inode, &p) != 0)
 		return false;
-	if (dl->inode->delay == NULL) /* it begins */
+	if (dl->inode->delay == NULL) /* the delay is only beginning */
 		dl->hidden_seq = delegs_seq(dfs, p.slot.oid);
 	has = room_take_slot(dl->behind, dl->session, slot_object(p.slot), p.slot.key, body_len,
 			     false, room);
@@ -147,13 +151,14 @@ array_room_take(struct delay *dl, const struct dfs_entry *e, off_t off, off_t en
 	return has;
 }
 
-/* Room for a write, and for those that may continue it. */
+/* Reserved space for a write, and for those that may continue it. */
 struct credit {
 	struct room *room;
-	off_t to; /* 0: none has been taken */
+	off_t to; /* the offset up to which it suffices; 0: none has been taken */
 };
 
-/* Without the lock. The file has file_size, and its open buffer has so many bytes. */
+/* Without the lock: reserve space for a write. file_size is the file's size, and `bytes` that of
+ * its open buffer. Returns false if there is none. */
 static bool
 credit_take(struct delay *dl, off_t off, size_t size, off_t file_size, size_t bytes,
 	    struct credit *c)
@@ -168,7 +173,7 @@ credit_take(struct delay *dl, off_t off, size_t size, off_t file_size, size_t by
 		c->to = min(c->to, DFS_SMALL_MAX);
 		return entry_room_take(dl, max(c->to, file_size), &c->room);
 	}
-	/* What the entry has moves to the array. */
+	/* The data in the entry moves to the array, and needs space there too. */
 	return (!small || array_room_take(dl, &e, 0, file_size, &c->room)) &&
 	       array_room_take(dl, &e, off, c->to, &c->room);
 }
@@ -192,9 +197,11 @@ modified(struct delay *dl)
 	dl->changed_ns = mono_ns();
 }
 
+/* Results beside the errno values: space has to be reserved first, or the caller has reached a
+ * limit and gets none. */
 enum { NEEDS_ROOM = -1, LIMITED = -2 };
 
-/* EAGAIN: a sealed buffer has to be stored first. */
+/* Put a piece of a write into the open buffer. EAGAIN: a sealed buffer has to be stored first. */
 static int
 piece_put(struct delay *dl, const char *data, size_t size, off_t off, struct credit *c)
 {
@@ -218,7 +225,8 @@ piece_put(struct delay *dl, const char *data, size_t size, off_t off, struct cre
 	return 0;
 }
 
-/* The servers may grant more once they have what the mount keeps room for. */
+/* Reserve space for a write. If that fails, it stores the buffers and tries again, because the
+ * servers may grant more once they have that data. */
 static int
 room_find(struct delay *dl, size_t size, off_t off, struct credit *c)
 {
@@ -248,6 +256,7 @@ room_find(struct delay *dl, size_t size, off_t off, struct credit *c)
 	return rc != 0 ? rc : NEEDS_ROOM;
 }
 
+/* Delay a piece of a write, or write it directly if it may not be delayed or gets no space. */
 static int
 piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may_delay)
 {
@@ -610,7 +619,8 @@ delay_fail(struct delay *dl, int err)
 	user_leave(dl);
 }
 
-/* Programs close duplicates of a descriptor before they write, and in the middle of a long file. */
+/* Does a close seem to be the file's last? Programs also close duplicates of a descriptor before
+ * they write, and in the middle of a long file. */
 static bool
 seems_done(const struct delay *dl)
 {

@@ -37,7 +37,8 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 	return 0;
 }
 
-/* The jobs use the mount, so it has to wait for them. */
+/* Pause while the background jobs end. They use the mount, so even a cancelled caller has to
+ * wait. */
 static void
 pause_for_jobs(void)
 {

@@ -1,11 +1,13 @@
 /*
- * Delaying a file that is emptied and written anew. A client that has it open would not look at its
- * entry, so the targets refuse E_DELAYED while there may be one.
+ * Write-behind for an existing file that is emptied and written anew. Another client that has the
+ * file open would not read its entry again, and so would miss E_DELAYED. The targets therefore
+ * refuse that flag while there may be such a client.
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/inode/inode.h"
 
-/* Others use such a file without an open delegation at its entry, or the delayer has no place. */
+/* A file with one of these flags is not delayed. Either others may use it without an open
+ * delegation at its entry, or its inode has no free field for the delayer. */
 enum {
 	E_NEVER_DELAYED = E_DELAYED | E_LOCKS | E_WATCHED | E_OPENED | E_HANDED_OUT | E_EXPORTED |
 			  E_MIGRATED | E_MIGRATING

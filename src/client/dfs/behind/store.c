@@ -1,6 +1,7 @@
 /*
- * Storing a buffer. A small file's data, attributes and end are one change of its entry. For a
- * larger file the data comes first, and goes to the log if the mount has one.
+ * Storing one buffer of write-behind (README.md). For a small file, one change of its entry stores
+ * the data and the attributes, and ends the delay. For a larger file the data comes first, and goes
+ * to the log if the mount has one.
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/data/data.h"
@@ -23,14 +24,17 @@ struct storing {
 	const struct extents *writes; /* the same, if they are a buffer's */
 	const struct stat *st;
 	int flags;
-	bool ends, only_ends; /* the second: no attribute was set since the last buffer */
-	bool has_failed;      /* an earlier buffer, or this one */
-	bool is_uncut;        /* and the buffers behind it could not be cut */
-	bool in_array;        /* the data is written, and ... */
-	bool logged;          /* ... it is in the log, so its epoch is not known */
+	/* It ends the delay; and it does only that, because no attribute was set since the last
+	 * buffer. */
+	bool ends, only_ends;
+	bool has_failed; /* an earlier buffer has failed, or this one */
+	bool is_uncut;   /* the data after that failure could not be cut off */
+	bool in_array;   /* the data has been written to the array, or to the log */
+	bool logged;     /* the data is in the log, so its epoch is not known */
 	uint64_t epoch;
 };
 
+/* The edit function that stores a small file's data, the attributes and the end of the delay. */
 static int
 store_fn(struct edit *ed, void *arg)
 {
@@ -77,7 +81,7 @@ array_write(struct storing *s)
 	return rc;
 }
 
-/* --- with it --- */
+/* --- with the log --- */
 
 struct promotion {
 	struct dfs_inode *inode;
@@ -134,8 +138,8 @@ delay_write_whole(const struct delay *dl, const char *data, size_t size, off_t o
 	return rc == E2BIG || no_room(rc) ? dfs_write(dfs, dl->obj, s.sgl, off, NULL) : rc;
 }
 
-/* The servers cannot tell the size while the log has the data. Their answers to earlier questions
- * may lack this buffer, and no longer count. */
+/* Record the file's size in the mount's inode. The servers cannot tell it while the log has the
+ * data. Their answers to earlier requests may lack this buffer, and are ignored. */
 static void
 size_note(const struct storing *s)
 {
@@ -149,9 +153,12 @@ size_note(const struct storing *s)
 	inode_unlock(inode);
 }
 
-/* Such a write is atomic, so it can follow the log without the copies that a transaction makes. But
- * the mount has only one in flight, so on a long round trip the log's larger batches are faster,
- * unless it would store copies in place of parity. */
+/*
+ * Should the buffer be stored as one direct update, after the log? A write within one chunk is
+ * atomic, so it needs none of the copies that a transaction makes. But the mount has only one in
+ * flight, so on a long round trip the log's larger batches are faster, unless the log would store
+ * replicas in place of parity.
+ */
 static bool
 is_whole_update(const struct storing *s)
 {
@@ -194,8 +201,8 @@ array_log(struct storing *s)
 
 /* --- both --- */
 
-/* Buffers behind a failed one may be stored. If they cannot be cut now, the file keeps its flags,
- * and its next user cuts them. */
+/* After a buffer has failed, cut off the data of later ones that were stored. If that is not
+ * possible now, the file keeps its flags, and its next user cuts it. */
 static int
 failure_cut(const struct storing *s)
 {

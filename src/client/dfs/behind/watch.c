@@ -1,14 +1,17 @@
-/* The jobs of a file whose changes are delayed: they bound their age, and end the delay for others.
+/*
+ * The background jobs of a file whose changes are delayed (README.md). They store changes that have
+ * waited long enough, and end the delay when another client needs the file.
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/inode/inode.h"
 
 enum {
-	CLAIM_MS = 10, /* most files are closed by then */
+	CLAIM_MS = 10, /* it then gets a delegation; most files are closed before */
 	TICK_MS = 100,
 	AGE_MS = 800,   /* after this a change is stored */
 	IDLE_MS = 1000, /* the tick of a file that has not changed for so long */
+	/* While a delay is ending, the mount signals its progress this often. */
 	SIGN_MS = 1000,
 	STALLED_MS = 5000,
 };
@@ -24,7 +27,7 @@ job_begin(struct delay *dl, void (*fn)(void *arg))
 	return started;
 }
 
-/* It releases the lock. */
+/* End a job of the delay. It releases the lock. */
 static void
 job_end(struct delay *dl)
 {
@@ -65,9 +68,10 @@ delay_recalled(struct delay *dl)
 	delays_unlock(dl->shard);
 }
 
-/* --- the home; without the lock --- */
+/* --- the delegation by which others recall the delay (its home); without the lock --- */
 
-/* False: the mount does not have its delegation, and so would miss a recall. */
+/* Get or keep that delegation. Returns false if the mount does not have it, and so would miss a
+ * recall. */
 static bool
 home_keep(struct delay *dl)
 {
@@ -110,6 +114,7 @@ delay_release(struct delay *dl)
 	jobs_start(r);
 }
 
+/* Must the delay end because another client could want the file, and could not recall it? */
 static bool
 is_wanted(struct delay *dl)
 {
@@ -118,8 +123,9 @@ is_wanted(struct delay *dl)
 	return r == NULL || (dl->hidden_seq <= r->stored_seq && !home_keep(dl));
 }
 
-/* Tell those who wait that the mount is alive. The delegation ends with its lease. A mount that is
- * stuck because it cannot reach a working server gives no sign, and so is fenced. */
+/* Tell the clients that wait for the file that the mount is alive, by asking for a write
+ * delegation, which simply expires. A mount that is stuck because it cannot reach a working server
+ * does not, and so is fenced. */
 static void
 sign_give(const struct delay *dl)
 {

@@ -1,5 +1,7 @@
-/* Looking into the array of a file: see array.h. Chunk n has the dkey n, from 1 on, and is in the
- * group that comes n - 1 after the home group. */
+/*
+ * Examining the array of a file for the checker (array.h). Chunk n has the dkey n, from 1 on. Chunk
+ * 1 is in the array's home group, and chunk n in the group that comes n - 1 after it.
+ */
 #include "client/dfs/check/array.h"
 
 #include <stdlib.h>
@@ -35,8 +37,8 @@ chunk_note(daos_handle_t oh, daos_key_t *dkey, void *arg)
 	return 0;
 }
 
-/* The array has all its chunks before the first lost group. If it was only appended to, its summary
- * knows the last chunk. */
+/* Decide whether an array with a lost group has lost its end. It has all its chunks before the
+ * first lost group. If it was only appended to, its summary knows the last chunk. */
 static int
 end_judge(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, bool next_is_lost,
 	  struct array_survey *s)
@@ -147,9 +149,11 @@ chunk_sizes_add(struct chunk_sizes *sizes, daos_size_t size)
 }
 
 /*
- * In a file without holes, all chunks but the last end at the chunk size. A file that has a record
- * at the start of each chunk looks the same. Chunks of equal length therefore show nothing if
- * another file has larger ones, and a size that nothing else uses needs more evidence.
+ * Do the chunks show that the longest one has the file's chunk size?
+ *
+ * In a file without holes, all chunks but the last end at the chunk size. But a file that has a
+ * record at the start of each chunk looks the same. Chunks of equal length therefore show nothing
+ * if another file has larger ones, and a size that nothing else uses needs more evidence.
  */
 static bool
 chunks_show_size(const struct array_survey *s, const struct chunk_sizes *in_use)
@@ -171,8 +175,8 @@ chunk_size_shown(const struct array_survey *s, const struct chunk_sizes *in_use)
 	const daos_size_t usual = in_use->v[0];
 	const daos_size_t fitting = (max(s->longest, 1) + usual - 1) / usual * usual;
 
-	/* Any size gives the same contents. One above the limit would make other files uncertain.
-	 */
+	/* With a single chunk, any size gives the same contents. A size above the limit would make
+	 * other files uncertain. */
 	if (s->last <= 1)
 		return in_use->limit >= max(s->longest, 2) ? min(fitting, in_use->limit) : fitting;
 	if (s->longest == in_use->limit)

@@ -1,8 +1,9 @@
 /*
- * What the users of a shared container are charged for. The targets count what they store, so three
- * things can be wrong. A name can lack its stand-in, or a stand-in its name. The service may not
- * know whose a project is. And an object id can have another project than that of its file's owner,
- * which only a copy of the file can change.
+ * Checking what the users of a shared container are charged for. A user's files form a project, and
+ * a name outside it is charged by a stand-in (../delegation/charge.h). The targets count what they
+ * store, so three things can be wrong. A name can lack its stand-in, or a stand-in its name. The
+ * service may not know whose a project is. And an object id can have another project than that of
+ * its file's owner, which only a copy of the file can change.
  *
  * All three show at the names whose project is not that of their directory.
  */
@@ -17,12 +18,15 @@
 
 enum { USER_NR = PROJECT_MAX + 1 - USER_PROJECT_MIN };
 
-/* One of the projects of users. */
+/* What the checker knows about the project of one user. */
 struct user {
-	char *name;       /* NULL: the service has no record of it */
-	uid_t owner;      /* of most of its names, by Boyer and Moore's majority vote */
-	uint64_t lead_nr; /* of that owner in the vote */
-	uint64_t missing_nr, surplus_nr; /* of stand-ins */
+	char *name; /* the user's name, or NULL if the service has no record of the project */
+	/* Who owns most of the project's names, by Boyer and Moore's majority vote, and that
+	 * owner's lead in the vote. */
+	uid_t owner;
+	uint64_t lead_nr;
+	/* How many stand-ins are missing, and how many have no name. */
+	uint64_t missing_nr, surplus_nr;
 };
 
 struct stand_in {
@@ -33,11 +37,12 @@ struct stand_in {
 
 struct charges {
 	struct user users[USER_NR];
-	struct stand_in *v; /* by key */
+	struct stand_in *v; /* sorted by key */
 	size_t nr, room;
 	daos_obj_id_t listed; /* the object whose stand-ins are being read */
-	const char *owner;    /* of the container, for whom all without a project counts */
-	bool has_wrong_user;  /* a name counts for another user than its owner, or for none */
+	/* The owner of the container, who is charged for everything without a project. */
+	const char *owner;
+	bool has_wrong_user; /* a name counts for another user than its owner, or for none */
 };
 
 static struct user *
@@ -59,7 +64,7 @@ user_note(uint32_t project, const char *name, const char *path, void *arg)
 	return (c->users[project - USER_PROJECT_MIN].name = strdup(name)) != NULL ? 0 : -DER_NOMEM;
 }
 
-/* Get the owner of a name's file. Root stands for one that is not known. */
+/* Get the owner of a name's file, or root if it is not known. */
 static uid_t
 owner_of(const struct walk *w, const struct dfs_found *f)
 {
@@ -254,7 +259,8 @@ accounts_check(struct walk *w)
 
 /* --- files that count for the wrong user --- */
 
-/* What a directory's owner has in it shares the directory's fault, so only the top is named. */
+/* Report a file that counts for another user than its owner. What a directory's owner has in it is
+ * wrong in the same way as the directory, so only the top is named. */
 static enum dfs_walk_next
 owner_visit(struct dfs_walk *tree, struct dfs_found *f)
 {

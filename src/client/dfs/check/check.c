@@ -101,7 +101,8 @@ walk_end(struct walk *w, int rc)
 
 /* --- the checker --- */
 
-/* A repair stores entries of the present layout. Orphans that cannot be freed become leaks. */
+/* Raise the container to the present layout, because a repair stores entries of that layout.
+ * Orphans that cannot be freed first become objects without a name. */
 static int
 layout_raise(struct walk *w, daos_handle_t poh)
 {
@@ -136,7 +137,8 @@ checker_mount(struct walk *w, daos_handle_t poh)
 	return rc == 0 ? dfs_mount_for_repair(poh, w->coh, &w->dfs) : rc;
 }
 
-/* After the reset nothing shows which directories have lost names, so a walk reports them first. */
+/* Reset the lost groups of the superblock and of directories. After the reset nothing shows which
+ * directories have lost names, so a walk reports them first. */
 static int
 directories_repair(struct walk *w)
 {
@@ -157,7 +159,8 @@ directories_repair(struct walk *w)
 	return rc == 0 ? groups_reset(w, 1 << RESET_SUPERBLOCK | 1 << RESET_METADATA) : rc;
 }
 
-/* The lost parts of a damaged file would read as holes after a reset, so none may be left. */
+/* Reset all remaining lost groups, if no damaged file is left. The lost parts of such a file would
+ * read as holes after the reset. */
 static int
 repair_finish(struct walk *w)
 {
@@ -234,7 +237,8 @@ check(struct walk *w)
 	count_report(w, "Number of files with an uncertain end", w->n.uncertain_nr);
 	count_report(w, "Number of empty files that may have been deleted", w->n.emptied_nr);
 	count_report(w, "Number of files that were migrated before the loss", w->n.migrated_nr);
-	/* Otherwise the walk may have missed files. Records that stay do no harm. */
+	/* Old access times are removed only if the walk cannot have missed a file. Records that
+	 * stay do no harm. */
 	if (w->n.leaked_nr + w->n.damaged_nr == 0)
 		(void)atime_prune_run(&w->atimes, w->dfs);
 	return 0;

@@ -1,4 +1,8 @@
-/* What the checker offers to `daos filesystem` beyond the public interface. */
+/*
+ * What the checker offers to `daos filesystem` beyond the public interface (README.md). An object
+ * is leaked if no name leads to it, and to relink it is to give it a name in /lost+found. Results
+ * are errno values.
+ */
 #ifndef DFS_CHECK_H
 #define DFS_CHECK_H
 
@@ -16,10 +20,12 @@ enum { DFS_CHECK_UNLINK = 1 << 18 };
 
 struct dfs_check {
 	uint64_t flags;
-	const char *dir_name;   /* in /lost+found; NULL: the time */
-	daos_size_t chunk_size; /* of the relinked files that do not show theirs, or 0 */
-	daos_obj_id_t oid;      /* not nil: chunk_size is that of this file alone */
-	FILE *out;              /* for the report */
+	/* The run's directory in /lost+found; NULL: it is named after the time. */
+	const char *dir_name;
+	/* The chunk size for relinked files whose data does not show theirs, or 0. */
+	daos_size_t chunk_size;
+	daos_obj_id_t oid; /* not nil: chunk_size is that of this file alone */
+	FILE *out;         /* for the report */
 	/* Called often, and with step NULL before each line of the report. May be NULL. */
 	void (*progress)(struct dfs_check *check, const char *step, uint64_t done, uint64_t total);
 };
@@ -31,11 +37,12 @@ int dfs_check_run(daos_handle_t poh, const char *cont, struct dfs_check *asked);
 /* dfs_cont_check(). chunk_size, unless 0, is that of the relinked files that do not show theirs. */
 int dfs_cont_check_with(daos_handle_t poh, const char *cont, uint64_t flags, const char *name,
 			daos_size_t chunk_size);
-/* Remove the entry of a file or directory that has lost a part. A mount cannot, because the kernel
- * asks for its size first. What is left of it becomes leaked objects. EEXIST: it is not damaged. */
+/* Remove the entry of a file or directory that has lost a part. A mount cannot do that, because the
+ * kernel asks for the size first. The rest of the file becomes leaked objects. EEXIST: it is not
+ * damaged. */
 int dfs_unlink_damaged(dfs_t *dfs, dfs_obj_t *parent, const char *name);
-/* Does the file system use this object, whose id no entry has? It does if that is a side object, a
- * header, an orphan or the array of a migrated file. */
+/* Tell whether the file system uses this object although no entry has its id. That is so for a side
+ * object, a header, an orphan and the array of a migrated file. */
 int dfs_object_is_internal(dfs_t *dfs, daos_obj_id_t oid, bool *ret_is);
 #pragma GCC visibility pop
 

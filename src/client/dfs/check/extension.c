@@ -43,7 +43,8 @@ dir_extension_repair(dfs_t *dfs, daos_obj_id_t dir)
 	return rc;
 }
 
-/* ENOENT: no group has one, so the object is a directory of a wide class. */
+/* Read the generation from any group of an extension. Returns ENOENT if no group has one, which
+ * means that the object is a directory of a wide class. */
 static int
 generation_find(dfs_t *dfs, daos_obj_id_t extension, uint32_t *ret_generation_le)
 {
@@ -75,7 +76,8 @@ dir_extension_test(dfs_t *dfs, daos_obj_id_t oid)
 	return generation_find(dfs, oid, &(uint32_t){0});
 }
 
-/* The filter of this layout accepts no name. */
+/* Give the base a new layout whose filter accepts no name, so that all names go to the
+ * extension. */
 static int
 layout_write(dfs_t *dfs, daos_obj_id_t extension, uint32_t generation)
 {

@@ -1,4 +1,8 @@
-/* Repairs of widened directories, while nobody else has the container open. */
+/*
+ * Repairs of widened directories, while nobody else has the container open. Such a directory has
+ * two objects, its base and its extension, and a layout with a generation (../widen/README.md).
+ * Results are errno values.
+ */
 #ifndef CLIENT_DFS_CHECK_EXTENSION_H
 #define CLIENT_DFS_CHECK_EXTENSION_H
 

@@ -14,7 +14,7 @@
 enum {
 	INODE_HEAD_BYTES = 44, /* from the mode to the chunk size */
 	REBUILD_POLL_MS = 1000,
-	MOVE_TRIES = 32, /* ids, to find one in a group that is not lost */
+	MOVE_TRIES = 32, /* how many ids are tried, to find one in a group that is not lost */
 };
 
 static int
@@ -53,7 +53,8 @@ sb_move(daos_handle_t coh, const struct sb *sb, struct daos_prop_co_roots *roots
 	return rc != 0 ? rc : daos_der2errno(daos_cont_set_prop(coh, &prop, NULL));
 }
 
-/* EHOSTDOWN: the superblock may be on a rank that is down. The reset waits for a rebuild. */
+/* Reset the lost groups of the superblock, and wait for a rebuild if necessary. Returns EHOSTDOWN
+ * if the superblock may only be on a rank that is down. */
 static int
 sb_groups_reset(daos_handle_t coh, const struct dc_losses *before)
 {
@@ -84,7 +85,8 @@ sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, daos_obj_id_t root, struct
 	return rc;
 }
 
-/* A part that a reset has kept would be in the way of a new key. Writing that reports any error. */
+/* Remove what a reset has left of the superblock's key or the root's entry, because it would be in
+ * the way of a new one. Errors are ignored here, and the write of the new key reports them. */
 static void
 torn_keys_remove(daos_handle_t coh, daos_obj_id_t super)
 {
@@ -110,7 +112,7 @@ sb_complete(daos_handle_t coh, const struct sb *sb, const struct daos_prop_co_ro
 	return dfs_sb_write(coh, sb, roots->cr_oids[0], roots->cr_oids[1]);
 }
 
-/* A wide superblock can lose that entry alone. */
+/* Is the root's entry lost? A superblock with several groups can lose that entry alone. */
 static bool
 root_entry_is_lost(daos_handle_t coh, daos_obj_id_t super)
 {
@@ -162,7 +164,8 @@ dfs_fix_root(daos_handle_t coh)
 		return rc;
 	rc = sb_complete(coh, &sb, &roots);
 	if (rc == EIO &&
-	    (rc = sb_groups_reset(coh, &losses)) == 0) /* a wide one has lost another group */
+	    /* One with several groups has lost another. */
+	    (rc = sb_groups_reset(coh, &losses)) == 0)
 		rc = sb_complete(coh, &sb, &roots);
 	return rc;
 }
@@ -177,7 +180,8 @@ entry_is_valid(const struct dfs_entry *e)
 	return entry_decode(buf, &again) == 0;
 }
 
-/* Only a directory's object is no array, and only a link is valid as one. */
+/* Guess the type of an entry whose mode is wrong. Its object is an array unless it is a directory.
+ * Of the others, it is a symbolic link if it is valid as one. */
 static void
 type_fix(struct dfs_entry *e)
 {

@@ -8,14 +8,14 @@
 
 #pragma GCC visibility push(default)
 /* Write a superblock with these attributes, and the root's entry. EEXIST: the superblock is sound.
- * EHOSTDOWN: a rank is down or resyncs. */
+ * EHOSTDOWN: a rank is down or is resyncing. */
 int dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr);
 /* Write the root's entry if the superblock has none. ENOENT: there is no superblock. */
 int dfs_fix_root(daos_handle_t coh);
 
 struct dfs_entry_fix {
-	bool type;              /* make it agree with the entry's object */
-	daos_size_t chunk_size; /* of a file; 0: as it is */
+	bool type;              /* make the entry's file type agree with its object */
+	daos_size_t chunk_size; /* a file's new chunk size; 0: keep it */
 };
 /* Repair an entry as `fix` says. *ret_mode: the entry's mode afterwards. EINVAL: a chunk size for
  * something other than a file. */

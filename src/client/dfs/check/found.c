@@ -1,4 +1,7 @@
-/* The names that the checker makes below /lost+found. */
+/*
+ * The names that the checker makes below /lost+found, for the objects that it relinks and for the
+ * files that may have lost their end.
+ */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -65,8 +68,8 @@ found_open(struct walk *w)
 	return rc;
 }
 
-/* Open the directory of a path below UNCERTAIN_END. It is private, as the file's own may have been.
- */
+/* Open the directory of a path below UNCERTAIN_END. New directories there are private, as the
+ * file's own may have been. */
 static int
 uncertain_open(struct walk *w, const char *path, dfs_obj_t **dir)
 {
@@ -120,7 +123,7 @@ struct move {
 	struct slot from, to;
 };
 
-/* dfs_move() would refuse to leave a project directory. */
+/* Move an entry. dfs_move() would refuse to move it out of a project directory. */
 static int
 move_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {

@@ -1,9 +1,12 @@
-/* Files with hard links, whose names and inode are in different objects and can be lost apart. */
+/*
+ * Checking and repairing files with hard links. Their names and their inode are in different
+ * objects, so a loss of data can take one and leave the other.
+ */
 #include "client/dfs/check/checker.h"
 #include "client/dfs/core/layout.h"
 
-/* A count that is too high loses nothing, so a new inode has this one until its names are counted.
- */
+/* The link count of a restored inode until its names are counted. A count that is too high loses no
+ * data. */
 enum { NLINK_UNKNOWN = INT32_MAX };
 
 int
@@ -18,7 +21,7 @@ link_inode_read(dfs_t *dfs, daos_obj_id_t oid, struct dfs_entry *ret_e)
 	return rc == 0 && (ret_e->flags & E_FORWARD) != 0 ? ENOENT : rc;
 }
 
-/* old is NULL if there is no inode. */
+/* Store the inode in its side object. `old` is NULL if there is none yet. */
 static int
 inode_store(dfs_t *dfs, const struct dfs_entry *old, struct dfs_entry *e)
 {
@@ -69,7 +72,8 @@ link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return entry_insert(*s, th, &e, NULL);
 }
 
-/* Nothing shows whether the name was removed later, so it stays. The next pass counts it. */
+/* Nothing shows whether the name was removed later, so it stays, and becomes a hard link. The next
+ * pass counts it. */
 int
 link_name_restore(struct walk *w, const struct dfs_found *f)
 {

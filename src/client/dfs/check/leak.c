@@ -1,4 +1,7 @@
-/* Looking into objects without a name: see leak.h. FORMAT.md and client/array have the keys. */
+/*
+ * Telling from its keys what an object without a name is (leak.h). ../FORMAT.md and
+ * client/array/README.md describe the keys.
+ */
 #include "client/dfs/check/leak.h"
 
 #include <ctype.h>
@@ -147,7 +150,7 @@ leak_kind_of(dfs_t *dfs, daos_obj_id_t oid, enum leak_kind *ret_kind)
 	return 0;
 }
 
-/* It releases the place. */
+/* Return 0 if the place has an entry, and ENOENT if not. It releases the place. */
 static int
 entry_exists(dfs_t *dfs, struct place *p)
 {

@@ -2,8 +2,8 @@
 #include "client/dfs/check/checker.h"
 #include "client/dfs/names/cont_link.h"
 
-/* The walk itself reports a directory that cannot be read. Its objects do not know their entries.
- */
+/* A directory that cannot be read is skipped, because the walk itself reports it. The walk's
+ * objects do not know their entries, so the directory is looked up again. */
 void
 link_report(const struct walk *w, const struct dfs_found *f)
 {

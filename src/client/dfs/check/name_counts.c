@@ -1,6 +1,7 @@
 /*
- * The number of names of each inode. A directory that has gone on with an older copy has names that
- * were since renamed or removed. Removing such a name would free the data of the remaining ones.
+ * Checking the number of names of each inode. After a loss, a directory may have continued with an
+ * outdated replica, and then has names that were since renamed or removed. Removing such a name
+ * would free the data of the remaining ones.
  */
 #include <stdlib.h>
 
@@ -90,7 +91,8 @@ note_visit(struct dfs_walk *tree, struct dfs_found *f)
 	return names_walk_next(w, f);
 }
 
-/* Return the first note of a plain entry's inode. NULL: it is no such entry, or the only one. */
+/* Return the first, and so the newest, note of a plain entry's inode. Returns NULL for a hard link,
+ * and for an inode with only one name. */
 static struct name_note *
 newest_find(const struct walk *w, const struct dfs_entry *e)
 {
@@ -137,7 +139,7 @@ former_visit(struct dfs_walk *tree, struct dfs_found *f)
 	return names_walk_next(w, f);
 }
 
-/* The first walk has reported the damaged directories. */
+/* Damaged directories are no error here, because the first walk has reported them. */
 static void
 dir_fail(struct dfs_walk *tree, const char *path, int rc)
 {

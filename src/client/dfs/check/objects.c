@@ -58,8 +58,8 @@ objects_read(struct walk *w, daos_handle_t oit)
 	return 0;
 }
 
-/* An extension and its header count as a part of their base, which may be empty and so not listed.
- */
+/* Mark each extension and its header as named, because they count as a part of their base. The base
+ * may be empty, and so not be listed. */
 static int
 extensions_fold(struct walk *w)
 {

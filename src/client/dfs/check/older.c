@@ -1,7 +1,7 @@
 /*
- * Entries and directories that have gone on with an older copy, while the objects around them are
- * newer. A file may since have outgrown its entry, or been migrated or deleted, and a directory may
- * have widened.
+ * Repairs after a loss in which a directory has continued with an outdated replica (an older copy),
+ * while the objects around it are newer. A file may since have outgrown its entry, or been migrated
+ * or deleted, and a directory may have widened.
  */
 #include <stdlib.h>
 
@@ -64,7 +64,8 @@ may_predate_loss(const struct walk *w, const struct dfs_entry *e)
 	       !time_after(e->ctime, time_of_ns(hlc_to_ns(w->losses.older_to)));
 }
 
-/* A migration writes all data again and keeps the file's times, so only obj_hlc shows when. */
+/* Report a file that was migrated before the loss. A migration writes all data again and keeps the
+ * file's times, so only obj_hlc shows when that was. */
 static void
 migration_report(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
@@ -80,8 +81,9 @@ migration_report(struct walk *w, const struct dfs_found *f, const struct dfs_ent
 	w->n.migrated_nr++;
 }
 
-/* Nothing tells a deleted file from one that was truncated to nothing, so the name stays. A repair
- * stores the file's time, which would go back when aggregation forgets the deletion. */
+/* Report an empty file that may have been deleted. Nothing tells it from one that was truncated to
+ * nothing, so the name stays. A repair stores the file's time, which would go back when aggregation
+ * forgets the deletion. */
 static void
 deletion_report(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
@@ -100,7 +102,8 @@ deletion_report(struct walk *w, const struct dfs_found *f, const struct dfs_entr
 	inode_put(w->dfs, inode);
 }
 
-/* If the entry's own array was freed, the file would read as empty. */
+/* Check that the entry's array still exists. If a migration has freed it, the file would read as
+ * empty, and so counts as damaged. */
 static int
 array_check(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
@@ -149,8 +152,8 @@ array_adopt(struct walk *w, const struct dfs_found *f, struct dfs_entry *e)
 	return rc;
 }
 
-/* The array's bytes would appear in the file's holes once it grows. They replace the older contents
- * of the entry, unless a part of them is missing. */
+/* Check a small file that also has an array. The array's bytes would appear in the file's holes
+ * once it grows. They replace the older contents of the entry, unless a part of them is missing. */
 static int
 small_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e)
 {
@@ -198,7 +201,8 @@ struct merge {
 	struct dfs_inode *extension, *base;
 };
 
-/* The file's id serves as its name if the directory has the other one already. */
+/* Move a name from the extension to the base. If the base has that name already, the file is named
+ * after its id. */
 static int
 name_merge(daos_handle_t oh, daos_key_t *dkey, void *arg)
 {
@@ -219,7 +223,8 @@ name_merge(daos_handle_t oh, daos_key_t *dkey, void *arg)
 	return rc == ENOENT ? 0 : rc;
 }
 
-/* As a directory of its own, it would get the new names of its base at the next widening. */
+/* If the extension became a directory of its own, it would get the new names of its base at the
+ * next widening. */
 int
 extension_merge(struct walk *w, daos_obj_id_t extension)
 {

@@ -1,4 +1,7 @@
-/* The checker's part in the reset of lost groups. README.md has the protocol. */
+/*
+ * The checker's part in the reset of lost groups, which makes them usable again without their data.
+ * README.md has the protocol.
+ */
 #include <stdlib.h>
 
 #include <daos/common.h>
@@ -66,7 +69,8 @@ reset_call(const struct walk *w, uint32_t scopes)
 	return reset_errno(rc);
 }
 
-/* The first group of a wide object has the set of the groups that a listing visits. */
+/* Repair what an object's groups say about each other. The first group of a wide object has the set
+ * of the groups that a listing visits, and that set may be lost. */
 static int
 object_repair(const struct walk *w, daos_obj_id_t oid)
 {
@@ -107,7 +111,8 @@ objects_repair(struct walk *w, bool after_reset)
 	return rc;
 }
 
-/* The service knows only the ids that programs have allocated under this release. */
+/* Tell the service which damaged objects belong to programs, so that the reset leaves them out. The
+ * service knows only the ids that programs have allocated under this release. */
 static int
 programs_exempt(const struct walk *w)
 {

@@ -1,6 +1,7 @@
 /*
- * Entries that a reset has kept in part. A replica that was being filled when its source was lost
- * can have an inode without its body, which would read as zeros. libdfs leaves no hole in either.
+ * Removing the incomplete entries that a reset of lost groups has kept. A replica that was being
+ * filled when its source was lost can have an inode without its data, which would read as zeros.
+ * libdfs leaves no hole in an inode or its data, so a hole shows such an entry.
  */
 #include <string.h>
 
@@ -38,7 +39,7 @@ leading_bytes(daos_handle_t oh, daos_key_t *dkey, const char *name, uint64_t *re
 	return daos_der2errno(rc);
 }
 
-/* ENOENT: a part is missing. */
+/* Check that an entry is complete. Returns ENOENT if a part is missing. */
 static int
 entry_examine(daos_handle_t oh, daos_key_t *dkey, const char *name)
 {
@@ -71,7 +72,8 @@ entry_sweep(daos_handle_t oh, daos_key_t *dkey, void *arg)
 	return daos_der2errno(daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, dkey, NULL));
 }
 
-/* A group refuses reads at the epoch of its reset. So the run after a killed one finds it too. */
+/* Examine the entries of a group if it was reset. Such a group refuses reads at the epoch of its
+ * reset, so the run after a killed one finds it too. */
 static int
 group_sweep(struct sweep *s, daos_handle_t oh, daos_handle_t th, uint32_t group)
 {

@@ -1,4 +1,7 @@
-/* The walk over the names: it examines each file, and marks the objects that keep a name. */
+/*
+ * The checker's walk over the tree. It examines each file, and marks the objects to which a name
+ * leads.
+ */
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -71,8 +74,8 @@ file_probe(dfs_t *dfs, dfs_obj_t *dir, const char *name)
 
 /* --- files --- */
 
-/* EIO: the file is damaged. Its size alone does not show a lost group, and a read also fails in one
- * that had only a hole. */
+/* Check that a file has all its data. Returns EIO if it is damaged. Its size alone does not show a
+ * lost group, and a read also fails in a lost group that had only a hole. */
 static int
 file_examine(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e,
 	     enum array_state *ret_state)
@@ -100,7 +103,8 @@ file_examine(struct walk *w, const struct dfs_found *f, const struct dfs_entry *
 	return EIO;
 }
 
-/* EIO: the inode is lost. */
+/* Read the inode of a hard link, and restore it if a repair is asked for. Returns EIO if it is
+ * lost. */
 static int
 link_follow(struct walk *w, const struct dfs_found *f, struct dfs_entry *ret_e)
 {
@@ -124,7 +128,8 @@ name_remove(dfs_obj_t *dir, const char *name, const struct dfs_entry *e)
 	return rc;
 }
 
-/* The line comes first, so that a kill leaves no name removed in silence. */
+/* Remove the name of a damaged file. The report is printed first, so that a kill leaves no name
+ * removed in silence. */
 static int
 file_unlink(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
@@ -265,7 +270,7 @@ walk_from(struct walk *w, daos_obj_id_t top, const char *path)
 
 /* --- one name --- */
 
-/* The query asks every group of the directory. */
+/* Return EIO if a group of the directory is lost. The query for its size asks every group. */
 static int
 dir_probe(dfs_t *dfs, daos_obj_id_t oid)
 {

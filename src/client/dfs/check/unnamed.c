@@ -110,7 +110,8 @@ unsized_keep(struct walk *w, daos_obj_id_t oid, const struct array_survey *s)
 
 /* --- relinking --- */
 
-/* Of a detached tree only its top gets a new name. */
+/* Walk the directories that have no name, and mark what they hold. Only the top of such a tree then
+ * gets a new name. */
 static int
 mark_detached(struct walk *w)
 {
@@ -128,7 +129,8 @@ mark_detached(struct walk *w)
 	return rc;
 }
 
-/* A file that has had hard links keeps its whole inode in its side object. */
+/* Give a name to the inode in a side object. A file that has had hard links keeps its whole inode
+ * there. */
 static int
 side_relink(struct walk *w, daos_obj_id_t oid)
 {
@@ -155,7 +157,7 @@ side_relink(struct walk *w, daos_obj_id_t oid)
 	return rc == 0 ? name_note(w, &e) : rc;
 }
 
-/* The array of a migrated file becomes a file of its own. */
+/* Give an array a name. If it belonged to a migrated file, it becomes a file of its own. */
 static int
 array_relink(struct walk *w, const struct dfs_entry *e, enum array_state state)
 {
@@ -171,7 +173,8 @@ array_relink(struct walk *w, const struct dfs_entry *e, enum array_state state)
 	return rc == 0 ? found_insert(w, e, state) : rc;
 }
 
-/* With a wrong chunk size the file would have wrong contents. */
+/* Give a file a name if its chunk size is known. With a wrong chunk size it would have wrong
+ * contents. */
 static int
 file_relink(struct walk *w, daos_obj_id_t oid)
 {
@@ -214,7 +217,7 @@ leak_relink(struct walk *w, const struct object *obj)
 
 /* --- removing --- */
 
-/* Without a condition, which the lost part of an object could not answer. */
+/* The punch has no condition, because the lost part of an object could not answer one. */
 int
 object_remove(struct walk *w, daos_obj_id_t oid, bool has_names)
 {
@@ -233,8 +236,8 @@ object_remove(struct walk *w, daos_obj_id_t oid, bool has_names)
 	return rc;
 }
 
-/* The first chunk goes first, so that the rest cannot pass for a short file after a kill. The
- * record of the used groups may be lost. */
+/* The first chunk is punched first, so that the rest cannot pass for a short file after a kill.
+ * Then every group is punched, because the record of the used groups may be lost. */
 int
 remains_punch(struct walk *w, daos_obj_id_t oid)
 {
@@ -253,7 +256,8 @@ remains_punch(struct walk *w, daos_obj_id_t oid)
 	return daos_der2errno(rc);
 }
 
-/* After a loss, a file stays if relinking may have asked for its chunk size. */
+/* Remove a file without a name. After a loss, it stays if its chunk size is unknown, because a
+ * relink may have asked the user for that. */
 static int
 file_remove(struct walk *w, daos_obj_id_t oid)
 {

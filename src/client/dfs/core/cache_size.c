@@ -1,4 +1,4 @@
-/* See cache_size.h. */
+/* The factor by which the process shrinks its caches and buffers (cache_size.h). */
 #include "client/dfs/core/cache_size.h"
 
 _Atomic unsigned int dfs_cache_shift;

@@ -1,4 +1,4 @@
-/* One scale for the bounds of all caches and buffers of the process. */
+/* One factor by which the process shrinks all its caches and buffers when memory is short. */
 #ifndef CLIENT_DFS_CORE_CACHE_SIZE_H
 #define CLIENT_DFS_CORE_CACHE_SIZE_H
 
@@ -14,7 +14,7 @@ dfs_cache_bytes(size_t full_bytes)
 	return full_bytes >> atomic_load_explicit(&dfs_cache_shift, memory_order_relaxed);
 }
 
-/* Halve the full bounds so many times. A cache shrinks at its next use. */
+/* Set the bounds to their full size, halved halving_nr times. A cache shrinks at its next use. */
 __attribute__((visibility("default"))) void dfs_caches_shrink(unsigned int halving_nr);
 
 #endif

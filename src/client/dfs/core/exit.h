@@ -1,4 +1,4 @@
-/* Work that is left at exit(). */
+/* Helpers for the exit handlers of libdfs, which finish work that a program leaves at exit(). */
 #ifndef CLIENT_DFS_CORE_EXIT_H
 #define CLIENT_DFS_CORE_EXIT_H
 

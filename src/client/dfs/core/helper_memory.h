@@ -1,5 +1,7 @@
 /*
- * The memory that a mount shares with its helpers (../delegation/helper/README.md). The functions
+ * The memory that a mount shares with its helpers (../delegation/helper/README.md). A helper is a
+ * process with an interception library. It reads the mount's cached entries here, and announces its
+ * own changes of names. The mount then follows those: it applies them to its cache. The functions
  * here need no libdfs, so a process can read cached names without connecting to anything.
  */
 #ifndef CLIENT_DFS_CORE_HELPER_MEMORY_H
@@ -32,13 +34,13 @@ struct shared_attrs {
 	struct timespec atime, mtime, ctime;
 };
 
-/* The remainder of shared_name.seq, which only grows. */
+/* The state of a struct shared_name is its seq modulo SEQ_STEP. seq only grows. */
 enum { SEQ_EMPTY, SEQ_WRITING, SEQ_VALID, SEQ_STEP = 4 };
 
 /* An entry of the mount's cache. Only the mount writes it. */
 struct shared_name {
 	_Alignas(64) _Atomic uint32_t seq;
-	uint64_t lease; /* the index of the key of the delegation that covers it */
+	uint64_t lease; /* shared_key.index of the delegation that covers the entry */
 	struct shared_key key;
 	struct shared_attrs attrs;
 };
@@ -54,15 +56,16 @@ enum shared_outcome { OUTCOME_SAME, OUTCOME_ABSENT, OUTCOME_PRESENT };
 
 /* One call of a helper that changes one or two entries. */
 struct shared_change {
-	pthread_mutex_t owner;       /* robust; the helper holds it until the call has ended */
-	_Atomic uint32_t state;      /* only the mount sets SHARED_FREE */
-	uint64_t begun_nr, ended_nr; /* from dfs_shared.event_nr */
+	pthread_mutex_t owner;  /* robust; the helper holds it until the call has ended */
+	_Atomic uint32_t state; /* only the mount sets SHARED_FREE */
+	/* The values of dfs_shared.event_nr at its beginning and end. */
+	uint64_t begun_nr, ended_nr;
 	uint32_t nr;
 	bool of_files; /* none of the names is that of a directory, before or afterwards */
 	struct shared_slot {
 		daos_obj_id_t dir;
 		uint8_t outcome;
-		uint64_t time_ns; /* of the directory, or 0 */
+		uint64_t time_ns; /* the directory's time after the change, or 0 */
 		uint64_t born_ns; /* monotonic: when the helper began to create it, or 0 */
 		struct dfs_entry e;
 		char name[DFS_MAX_NAME + 1];
@@ -70,17 +73,21 @@ struct shared_change {
 };
 
 struct dfs_shared {
-	_Atomic uint64_t holder;      /* the session of the mount's delegations, or 0 */
-	_Atomic uint64_t followed_nr; /* the mount has followed up to this posted_nr */
+	_Atomic uint64_t holder; /* the session of the mount's delegations, or 0 */
+	/* The mount has applied all that was posted up to this posted_nr. */
+	_Atomic uint64_t followed_nr;
 	/* Helpers write these, so they share no cache line with what every stat() reads. */
 	_Alignas(64) _Atomic uint64_t posted_nr; /* how often a change has got a new state */
 	_Atomic uint64_t event_nr;               /* orders the beginnings and ends of the changes */
 	_Atomic uint32_t next_idx;
-	_Atomic uint64_t posted[SHARED_CHANGE_NR / 64]; /* a bit for each new state */
-	/* These tables go by the index of a key. A collision only sends a call to the mount. */
+	/* A bit for each of `changes` with a new state. */
+	_Atomic uint64_t posted[SHARED_CHANGE_NR / 64];
+	/* These tables are indexed by shared_key.index. A collision only sends a call to the
+	 * mount. */
 	_Alignas(64) _Atomic uint64_t leases[SHARED_LEASE_NR]; /* half of the index, and the end */
-	_Atomic uint64_t tickets[SHARED_TICKET_NR]; /* posted_nr when a change last began */
-	_Atomic uint32_t open_nr[SHARED_OPEN_NR];   /* the mount's open files, by id and by name */
+	/* posted_nr when a change of the name last began. */
+	_Atomic uint64_t tickets[SHARED_TICKET_NR];
+	_Atomic uint32_t open_nr[SHARED_OPEN_NR]; /* the mount's open files, by id and by name */
 	struct shared_change changes[SHARED_CHANGE_NR];
 	struct shared_name names[SHARED_NAME_NR];
 };
@@ -118,8 +125,8 @@ shared_lease_holds(const struct dfs_shared *s, uint64_t lease, uint32_t now_ms)
 	       (uint32_t)word - now_ms - 1 < SHARED_LEASE_MS;
 }
 
-/* Is the proof still valid? The entry is checked last, because the mount withdraws it before it
- * advances the other two. */
+/* Is the proof still valid? The entry's seq is checked last, because the mount withdraws the entry
+ * before it advances followed_nr or the lease. */
 static inline bool
 shared_proof_holds(const struct dfs_shared *s, const struct shared_proof *p, uint32_t now_ms)
 {
@@ -152,7 +159,7 @@ shared_is_open(const struct dfs_shared *s, struct shared_key key)
 	return s->open_nr[key.index % SHARED_OPEN_NR] != 0;
 }
 
-/* Raise a word that several processes write. */
+/* Raise a word that several processes write to at least this value. */
 static inline void
 shared_raise(_Atomic uint64_t *word, uint64_t value)
 {

@@ -1,4 +1,8 @@
-/* Who asks for the delegations of a file, and where. */
+/*
+ * Finding a file's home, and sending requests to it. The home is the group of targets that keeps
+ * the file's delegations (server/object/delegation/README.md). This file also computes the id by
+ * which a mount is known there.
+ */
 #include <daos/common.h>
 
 #include "base/hash.h"
@@ -30,8 +34,8 @@ file_tag(daos_obj_id_t oid)
 	return (uint32_t)hash_combine(oid.lo, oid.hi) | 1;
 }
 
-/* Files that a mount has created one after the other are mostly read together, so they share one.
- */
+/* Files that a mount has created one after the other are mostly read together, so DELEG_HOME_FILES
+ * of them share a home. */
 daos_obj_id_t
 file_home(const dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_key)
 {
@@ -54,7 +58,7 @@ home_call(dfs_t *dfs, daos_obj_id_t oid, enum deleg_op op)
 	return call;
 }
 
-/* A home that is out of service grants nothing, but what it has granted may still hold. One wait
+/* Wait until the leases have ended that a home granted before it went out of service. One wait
  * serves all homes that are down in the same pool map. */
 static int
 home_await_expiry(dfs_t *dfs)

@@ -1,4 +1,7 @@
-/* The map between the ids of this process and those of its agent. */
+/*
+ * The map between the user and group ids of this process, which may be in a user namespace, and
+ * those that its agent sees and a container stores (idmap.h).
+ */
 #include "client/dfs/core/idmap.h"
 
 #include <stdio.h>
@@ -24,7 +27,7 @@ struct idmap {
 static struct idmap maps[ID_KIND_NR];
 static _Atomic bool is_known;
 
-/* False: no range has *id on that side. */
+/* Translate *id from one side of the map to the other. Returns false if no range has it. */
 static bool
 cross(const struct idmap *m, enum side from, uint32_t *id)
 {
@@ -78,7 +81,7 @@ idmap_is_identity(void)
 	return maps[ID_USER].range_nr == 0;
 }
 
-/* Returns whether the process may be in a user namespace. */
+/* Read a map from /proc. Returns whether the process may be in a user namespace. */
 static bool
 map_read(const char *path, struct idmap *m)
 {
@@ -99,8 +102,9 @@ map_read(const char *path, struct idmap *m)
 	return m->range_nr != 1 || m->ranges[0].nr != UINT32_MAX;
 }
 
-/* /proc shows the map to the parent namespace. If the agent is further up, only the process's own
- * id is known. */
+/* Check the map against the id that the agent sees. /proc shows only the map to the parent
+ * namespace. If the agent is further up, the map is replaced by one that has only the process's own
+ * id. */
 static void
 map_confirm(struct idmap *m, uint32_t own, uint32_t for_agent)
 {
@@ -112,7 +116,8 @@ map_confirm(struct idmap *m, uint32_t own, uint32_t for_agent)
 	m->ranges[0] = (struct range){.first = {[INSIDE] = own, [STORED] = for_agent}, .nr = 1};
 }
 
-/* If the agent sees the same ids, the whole system runs in this namespace, or it keeps the ids. */
+/* If the agent sees the same ids as the process, no map is needed: either the whole system runs in
+ * this namespace, or the namespace keeps the ids. */
 int
 idmap_init(void)
 {

@@ -24,7 +24,7 @@ side_oid(daos_obj_id_t super, daos_obj_id_t oid)
 	return oid;
 }
 
-/* They are the side objects of ids that no file has. */
+/* The orphan objects are the side objects of ids that no file has. */
 daos_obj_id_t
 orphan_object(const dfs_t *dfs, uint32_t idx)
 {
@@ -48,7 +48,7 @@ orphan_key(daos_obj_id_t oid, char key[ORPHAN_KEY_BYTES])
 	return key;
 }
 
-/* Make lo the mount's range, unless that has ids left. */
+/* Make lo the mount's range of ids, unless its present range has ids left. */
 static void
 range_offer(dfs_t *dfs, uint64_t lo)
 {
@@ -64,8 +64,9 @@ range_offer(dfs_t *dfs, uint64_t lo)
 	dfs_unlock(DFS_LOCK_MOUNTS);
 }
 
-/* The ids follow each other as by daos_obj_oid_cycle(). Those with lo 0 belong to the superblock
- * and the root. A number counts only if the range was the same before and after it was drawn. */
+/* Take the next id of the mount's range, without a lock. Returns false if there is no range, if it
+ * is used up, or if it has changed meanwhile. The ids follow each other as by daos_obj_oid_cycle().
+ * Those with lo 0 belong to the superblock and the root. */
 static bool
 oid_take(dfs_t *dfs, daos_obj_id_t *ret_oid)
 {
@@ -104,7 +105,7 @@ oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_i
 	daos_obj_id_t oid = {0};
 	int rc = 0;
 
-	/* Of threads that reserve at the same time all but one do so in vain. */
+	/* Several threads may reserve a range at the same time. Only one of the ranges is used. */
 	while (rc == 0 && !oid_take(dfs, &oid))
 		rc = range_alloc(dfs, dfs->attr.da_chunk_size);
 	if (rc == 0 && project != 0) {

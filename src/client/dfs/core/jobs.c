@@ -16,7 +16,8 @@ together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg)
 	return rc < 0 ? daos_der2errno(rc) : rc;
 }
 
-/* Each thread has its own jobs, so only those of the thread that ends the process get the time. */
+/* The process in which this thread has started a job, or 0. Each thread has its own jobs, so exit()
+ * waits only for those of the thread that calls it. */
 static _Thread_local uint64_t started_by;
 
 __attribute__((destructor)) static void

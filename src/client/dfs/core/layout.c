@@ -1,4 +1,7 @@
-/* See layout.h. */
+/*
+ * The class, chunk size and id of a new file, and the space that a file takes with its replicas or
+ * parity (layout.h).
+ */
 #include "client/dfs/core/layout.h"
 
 #include <stdcountof.h>
@@ -11,7 +14,9 @@
 
 enum { CANDIDATES_MAX = 8 };
 
-/* Earlier releases did not record it. No class has a name with any other number of groups. */
+/* Guess enum dfs_automatic for a container of an earlier release, which did not record it. A user
+ * can name only classes with these numbers of groups, so any other number was chosen
+ * automatically. */
 static uint8_t
 automatic_guess(const struct sb *sb, uint64_t cell)
 {
@@ -96,7 +101,7 @@ dfs_raw_bytes(daos_handle_t coh, daos_oclass_id_t cid, daos_size_t chunk, uint64
 
 /* --- ids --- */
 
-/* Both versions give all other objects the same targets. */
+/* The two versions of the placement differ only for redundant objects with several groups. */
 bool
 oid_lacks_mark(const dfs_t *dfs, daos_obj_id_t oid)
 {

@@ -1,4 +1,6 @@
 /*
+ * Guessing whether a new file will be large, so that it can start in its array (series.h).
+ *
  * A directory earns credit with each large new file, spends some on each guess, and loses all with
  * a small file. At most CREDIT_MAX guesses in a row are therefore wrong. The mount has such a
  * credit too, for trees with few files in each directory.
@@ -14,7 +16,8 @@ enum {
 	CREDIT_EARNED = 2,
 	CREDIT_MIN = 8 * CREDIT_EARNED,
 	CREDIT_MAX = 48,
-	/* Others cache a file only after its write delegation, which matters for larger ones. */
+	/* Only a file up to this size keeps its write delegation after its close. Other clients
+	 * cannot cache a file until that ends, which matters for larger ones. */
 	LINGER_MAX_BYTES = 256 << 10,
 };
 
@@ -29,11 +32,12 @@ credit_take(_Atomic uint8_t *of)
 	return false;
 }
 
-/* Returns whether the credit allows a guess. */
+/* Record a new file in the credit. Returns whether the credit allows a guess. */
 static bool
 credit_note(_Atomic uint8_t *of, bool large)
 {
-	if (!large && *of != CREDIT_LOST) /* a store would take the line from the other threads */
+	/* A needless store would take the cache line from other threads. */
+	if (!large && *of != CREDIT_LOST)
 		*of = CREDIT_LOST;
 	else if (large && *of < CREDIT_MAX)
 		*of += CREDIT_EARNED;

@@ -12,7 +12,8 @@
 
 enum { USUAL_NR = 64 };
 
-/* *nr: the room in snaps, and then how many exist. */
+/* List the snapshots. On entry *nr is the capacity of snaps, and afterwards the number that
+ * exist. */
 static int
 list_into(daos_handle_t coh, struct dfs_snapshot *snaps, int *nr)
 {

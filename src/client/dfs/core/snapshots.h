@@ -1,11 +1,13 @@
-/* The snapshots of a container by their names, for libdfs and for dfuse. Results are errno values.
+/*
+ * Listing the snapshots of a container and finding them by name, for libdfs and for dfuse. Results
+ * are errno values.
  */
 #ifndef CLIENT_DFS_CORE_SNAPSHOTS_H
 #define CLIENT_DFS_CORE_SNAPSHOTS_H
 
 #include "client/dfs/dfs_types.h"
 
-/* In CONTAINER@SNAPSHOT. No label has this character. */
+/* The separator in CONTAINER@SNAPSHOT. No label has this character. */
 #define DFS_SNAPSHOT_MARK '@'
 
 struct dfs_snapshot {

@@ -1,7 +1,8 @@
 /*
- * What df shows. A write needs room in both tiers, so the available space follows the fuller tier.
- * The size is that of the bulk tier, if there is one. The used space is at most what both tiers
- * hold. The number of files that still fit is an estimate.
+ * The size and free space that df shows. A pool has a metadata tier, and may have a bulk tier for
+ * data. A write needs room in both, so the available space follows the fuller tier. The size is
+ * that of the bulk tier, if there is one. The used space is at most what both tiers hold. The
+ * number of files that still fit is an estimate.
  */
 #include "client/dfs/core/space.h"
 

@@ -1,4 +1,7 @@
-/* What creating and mounting a container share: its superblock, its default classes. */
+/*
+ * The superblock and the default classes of a container, for the code that creates a container and
+ * the code that mounts it. ../FORMAT.md has the stored values.
+ */
 #ifndef CLIENT_DFS_CORE_SUPERBLOCK_H
 #define CLIENT_DFS_CORE_SUPERBLOCK_H
 
@@ -9,7 +12,8 @@
 #define ROOT_NAME     "/"
 #define ORPHAN_PREFIX "orphan "
 enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 13 };
-/* A flag in the version, so that earlier releases do not mount the container either. */
+/* A flag that is set while the checker repairs directories. It is in sb_version, so that earlier
+ * releases do not mount the container either. */
 enum { SB_UNDER_REPAIR = 1 << 15 };
 enum { ORPHAN_FIRST_HI = 2, ORPHAN_OBJECTS_MAX = 4096 };
 

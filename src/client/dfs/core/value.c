@@ -1,4 +1,4 @@
-/* Single values under a dkey. */
+/* Reading a single value whose size is not known beforehand. */
 #include <stdlib.h>
 
 #include "client/dfs/core/core.h"

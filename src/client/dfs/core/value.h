@@ -1,4 +1,4 @@
-/* Building requests for single values. */
+/* Helpers that describe one single value for daos_obj_fetch() and daos_obj_update(). */
 #ifndef CLIENT_DFS_CORE_VALUE_H
 #define CLIENT_DFS_CORE_VALUE_H
 
@@ -6,6 +6,7 @@
 
 #include "client/dfs/core/core.h"
 
+/* The memory that a descriptor points to. It must last as long as the request. */
 struct piece {
 	daos_recx_t recx;
 	d_iov_t iov;
@@ -16,7 +17,7 @@ struct value_call {
 	struct value *v;
 };
 
-/* Describe one single value. */
+/* Fill iod and sgl for the single value under akey, whose bytes are in buf. */
 static inline void
 iod_set(daos_iod_t *iod, d_sg_list_t *sgl, struct piece *p, const char *akey, void *buf, size_t len)
 {

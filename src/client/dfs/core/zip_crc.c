@@ -1,4 +1,7 @@
-/* The zlib of many Pythons takes longer for this checksum than libdfs takes to read the data. */
+/*
+ * The CRC-32 of zip files, for pydaos. The zlib of many Pythons takes longer for this checksum than
+ * libdfs takes to read the data.
+ */
 #include <isa-l/crc.h>
 
 #include "client/dfs/core/zip_crc.h"

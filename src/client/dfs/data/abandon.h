@@ -1,4 +1,7 @@
-/* The writes of helpers that have died, for dfuse. */
+/*
+ * Cleaning up after a process that has died in the middle of a direct write, for dfuse
+ * (posix/preload/README.md, "Writers that die").
+ */
 #ifndef CLIENT_DFS_DATA_ABANDON_H
 #define CLIENT_DFS_DATA_ABANDON_H
 

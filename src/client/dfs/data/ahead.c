@@ -1,4 +1,7 @@
-/* Connecting the read-ahead of the front ends to the reads of this folder. */
+/*
+ * The calls by which dfuse, the interception libraries and pydaos use the read-ahead
+ * (../stream/ahead.h). They are here because they pass it this folder's function for reading.
+ */
 #include "client/dfs/stream/ahead.h"
 
 #include "client/dfs/data/data.h"

@@ -13,7 +13,8 @@
 /* These may return EDIT_ARRAY: the data is in the array, or has to move there. */
 
 int small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl);
-/* EAGAIN: earlier_end is not 0, and the byte before it is zero or missing. */
+/* Write to a small file. If earlier_end is not 0, the write continues an earlier part that ended
+ * there, and fails with EAGAIN if the byte before that offset is zero or missing. */
 int small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
 		const d_sg_list_t *sgl, daos_off_t earlier_end);
 /* Apply a write, or a new size, to the small file in ed, within a callback of inode_edit(). */
@@ -38,6 +39,7 @@ int read_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_
 
 /* --- write.c --- */
 
+/* Check that the mount and the object allow a write. */
 int write_check(dfs_t *dfs, dfs_obj_t *obj);
 /* Move the file's data to its array, take the write delegation, and return the array. The caller
  * has called file_enter(). */

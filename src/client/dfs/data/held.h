@@ -1,4 +1,7 @@
-/* Appending and writing in parts, for dfuse. */
+/*
+ * Appending and writing in several parts, for dfuse. The kernel splits a program's large write into
+ * several requests.
+ */
 #ifndef CLIENT_DFS_DATA_HELD_H
 #define CLIENT_DFS_DATA_HELD_H
 
@@ -14,16 +17,16 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 /* What the earlier parts of a write have stored. */
 struct dfs_parts {
 	daos_epoch_t since; /* no truncation that ended until this epoch has removed any of it */
-	daos_off_t end;     /* behind its last byte that is not zero; 0: there is none */
-	bool is_small;      /* the file was small when that byte was stored, or last found */
+	daos_off_t end; /* the offset after their last byte that is not zero; 0: there is none */
+	bool is_small;  /* the file was small when that byte was stored, or last found */
 };
 
-/* dfs_write() of a further part. EAGAIN: it has failed, because a truncation may have removed that
- * byte. */
+/* dfs_write() of a further part. EAGAIN: it has failed, because a truncation may have removed the
+ * byte before earlier->end. */
 __attribute__((visibility("default"))) int
 dfs_write_part(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, const struct dfs_parts *earlier);
-/* After that failure, prepare for another attempt. ENODATA: the byte has gone, and *earlier now
- * stands for no data. */
+/* After that failure, check that byte and prepare for another attempt. ENODATA: the byte has gone,
+ * and *earlier has been emptied. */
 __attribute__((visibility("default"))) int dfs_parts_check(dfs_obj_t *obj,
 							   struct dfs_parts *earlier);
 

@@ -42,7 +42,8 @@ read_array(struct io *io, daos_handle_t oh)
 	return daos_array_read(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 }
 
-/* End a read at the first hole that a dead delayer has left. */
+/* Shorten a read so that it ends at the first hole that the lost writes of a dead mount have
+ * left. */
 static int
 read_limit(daos_handle_t oh, struct io *io)
 {
@@ -82,6 +83,7 @@ read_steps(struct io *io)
 	return rc == ENOENT ? ESTALE : rc;
 }
 
+/* After a read: check that the file was not freed or migrated meanwhile, where that is possible. */
 static int
 read_confirm(const struct io *io)
 {

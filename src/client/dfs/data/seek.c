@@ -24,9 +24,9 @@ enum {
 struct seeker {
 	daos_handle_t oh;
 	uint64_t chunk_bytes, size;
-	bool data;            /* what is sought */
+	bool data;            /* true: it seeks data; false: a hole */
 	uint64_t block_bytes; /* a hole consists of whole blocks */
-	uint64_t at;          /* the answer, or the place before which it is not */
+	uint64_t at;          /* the answer, or the offset below which there is none */
 };
 
 /* Search the chunk of *off, and move *off to the next chunk that can matter. */
@@ -120,8 +120,8 @@ search(dfs_t *dfs, daos_obj_id_t oid, struct seeker *s, uint64_t *off)
 	return rc;
 }
 
-/* A hole of a file that has changed since `before` may be a step of a write or truncation. The read
- * waits for one that is still in progress. */
+/* Is the hole at off a real one? If the file has changed since `before`, it may be a step of a
+ * write or truncation. The read waits for one that is still in progress. */
 static bool
 hole_is_certain(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, const struct stat *before)
 {

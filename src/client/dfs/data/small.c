@@ -16,7 +16,8 @@
 #include "client/dfs/inode/opens.h"
 #include "client/lib/writes.h"
 
-/* Writers that meet this often in one write are better off with the array. */
+/* After this many conflicts in one write, the file moves to its array, where writers do not
+ * conflict. */
 enum { CONFLICTS_MAX = 3 };
 
 struct cursor {
@@ -65,8 +66,8 @@ body_give(uint8_t *body, uint32_t len, daos_array_iod_t *iod, const d_sg_list_t 
 	}
 }
 
-/* In a snapshot, the data that came with the open is current. Later reads ask the servers, and so
- * notice that the snapshot was destroyed. */
+/* May a read use the data that came with the open? Only in a snapshot, and only briefly. Later
+ * reads ask the servers, and so notice that the snapshot was destroyed. */
 static bool
 copy_is_current(const dfs_t *dfs, const struct dfs_inode *inode)
 {
@@ -116,6 +117,7 @@ small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list
 
 /* --- changes --- */
 
+/* Add these bytes to the range of the body that the edit writes, and set the times. */
 static void
 dirty(struct edit *ed, uint32_t from, uint32_t to)
 {
@@ -127,7 +129,7 @@ dirty(struct edit *ed, uint32_t from, uint32_t to)
 	ed->e.mtime = ed->e.ctime = ed->now;
 }
 
-/* A delayed file has reserved its room in the entry. */
+/* May the entry hold a file of this size? A delayed file has reserved its space there already. */
 static bool
 may_hold(const struct edit *ed, daos_size_t size)
 {
@@ -214,7 +216,7 @@ small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
 	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl, .earlier_end = earlier_end};
 	int rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
 
-	/* Only the directory's target may be full. */
+	/* Perhaps only the directory's target is full, and the array has space. */
 	return rc == ENOSPC ? EDIT_ARRAY : rc;
 }
 

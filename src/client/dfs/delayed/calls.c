@@ -39,8 +39,8 @@ call_refusal(const struct behind *b)
 	return b->has_lost && !job_stores(b) ? b->ops->refusal(b->host) : 0;
 }
 
-/* Another node may have the lock that a call relies on, unless its session is certainly alive. The
- * engines then have to decide. */
+/* A call under a file lock may be delayed only while the lock's session is certainly alive.
+ * Otherwise another node may have the lock, so the engines have to decide. */
 bool
 call_may_delay(const struct behind *b)
 {

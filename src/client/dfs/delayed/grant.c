@@ -1,7 +1,9 @@
 /*
- * The mount's grants (server/quota/README.md), one for each target and project. A change takes its
- * room from the grants of all members that will store it, and keeps it until it is stored or lost.
- * The call that finds too little asks for more. A job renews what is kept, and gives back the rest.
+ * The mount's grants: space that a target has reserved for its delayed changes
+ * (server/quota/README.md). There is one for each target and project. A change takes its share,
+ * called its room, from the grants of all members that will store it, and keeps it until it is
+ * stored or lost. The call that finds too little asks for more. A job renews what is kept, and
+ * gives back the rest.
  */
 #include "client/dfs/delayed/state.h"
 
@@ -10,8 +12,8 @@
 #include "client/object/caller.h"
 
 enum {
-	UPDATE_BYTES = 768, /* of the index, for the keys and the inode or extent of one update */
-	SUM_SHIFT = 9,      /* checksums take this part of the data */
+	UPDATE_BYTES = 768, /* index space for the keys and the inode or extent of one update */
+	SUM_SHIFT = 9,      /* checksums take the data's size, shifted right by this */
 	ASKS_MAX = 4,
 	REFUSED_MS = 200,
 	IDLE_MS = 1000,
@@ -28,12 +30,12 @@ struct grant {
 	struct hnode node;
 	struct list link;
 	uint64_t session;
-	daos_obj_id_t oid; /* any of the project */
+	daos_obj_id_t oid; /* any object of the project */
 	struct dc_member target;
 	uint32_t refs;
 	bool asking;
-	struct grant_amount left, spent; /* of the last answer */
-	struct grant_amount kept;        /* by rooms */
+	struct grant_amount left, spent; /* how much of the last answer is left, and spent */
+	struct grant_amount kept;        /* how much the rooms of unstored changes hold */
 	uint64_t asked_ns, taken_ns, retry_ns;
 };
 
@@ -41,12 +43,13 @@ struct room {
 	struct room *next;
 	struct grant_amount cost;
 	uint32_t nr;
-	struct grant *grants[]; /* counted */
+	struct grant *grants[]; /* one for each member, with a reference */
 };
 
 /* --- asking --- */
 
-/* With the lock: that of the running call's user. If there is none, it replaces the oldest. */
+/* With the lock: return the record of whether the running call's user has reached a limit. If there
+ * is none, a new one replaces the oldest. */
 static struct verdict *
 verdict_get(struct behind *b)
 {
@@ -73,7 +76,8 @@ caller_is_limited(struct behind *b)
 	return limited;
 }
 
-/* With the lock, which it releases meanwhile. need NULL: only renew what is kept. */
+/* Ask the target for a grant. The caller holds the lock, which is released meanwhile. With need
+ * NULL, it only renews the space that unstored changes hold. */
 static void
 grant_ask(struct behind *b, struct grant *g, const struct grant_amount *need)
 {
@@ -200,7 +204,7 @@ grant_get(struct behind *b, uint64_t session, daos_obj_id_t oid, struct dc_membe
 	return g;
 }
 
-/* One member answers for a new name. */
+/* Return what the room costs at member i. A new name counts as a file only at the first. */
 static struct grant_amount
 cost_at(const struct room *room, uint32_t i)
 {
@@ -249,7 +253,8 @@ member_ask(void *arg, uint32_t i)
 	return rc;
 }
 
-/* With the lock, which it releases meanwhile. */
+/* Make sure that the grants of all members cover the room, asking for more if needed. Returns
+ * whether they do. The caller holds the lock, which is released meanwhile. */
 static bool
 members_cover(struct behind *b, const struct room *room, uint64_t now_ns)
 {

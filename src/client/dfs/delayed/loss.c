@@ -1,4 +1,6 @@
-/* Delayed changes that could not be stored: who fails, the lines for the log, and fsync's errors.
+/*
+ * Reporting delayed changes that could not be stored. This file decides which open files fail,
+ * writes the lines for the log, and keeps the errors for fsync().
  */
 #include <stdio.h>
 
@@ -6,7 +8,7 @@
 
 enum { LOSSES_MAX = 1 << 16, LINES_MAX = 100 };
 
-/* Of a file, or of something below a directory. */
+/* An error that fsync() reports for a file, or for a directory below which something was lost. */
 struct loss {
 	struct hnode node;
 	struct list link;
@@ -76,8 +78,8 @@ dfs_losses_forget(dfs_t *dfs)
 
 /* --- losing --- */
 
-/* What the mount remembers of the inode must not let anybody use it as if it were stored. Returns
- * whether the file is open. */
+/* Drop the file's delayed changes, and stop trusting its remembered inode, which may never have
+ * been stored. Returns whether the file is open. */
 static bool
 inode_doubt(struct behind *b, struct dfs_inode *inode, bool born)
 {
@@ -108,7 +110,7 @@ loss_of_file(struct losing *l, daos_obj_id_t oid, bool born)
 	loss_add(l, oid, open && b->ops->file_lost(b->host, oid, error_of(l)));
 }
 
-/* Give the error to the directories above a name. Returns its path, which is in buf. */
+/* Record the error for the directories above a name. Returns the name's path, which is in buf. */
 static const char *
 ancestors_note(const struct losing *l, struct dfs_inode *dir, const char *last, char buf[PATH_MAX])
 {
@@ -175,7 +177,7 @@ loss_end(struct losing *l)
 	struct behind *b = l->behind;
 	char line[256];
 
-	if (l->name_nr == 0) /* only the times of directories */
+	if (l->name_nr == 0) /* only the times of directories were lost */
 		return;
 	b->ops->lost(b->host, b->ordered || l->err == ESTALE);
 	if (!b->ordered)

@@ -1,6 +1,7 @@
 /*
- * Storing a batch of delayed changes as one transaction. The delegations make reads and conditions
- * needless. Of the changes of one slot only the outcome is written.
+ * Storing a batch of delayed changes from the log (log.c) as one transaction. The mount holds the
+ * write delegations, so the transaction needs no reads or conditions. If a slot has several
+ * changes, only their outcome is written.
  */
 #include "client/dfs/delegation/table.h"
 
@@ -32,6 +33,8 @@ latest_find(const struct batch *b, daos_obj_id_t oid, const char *name)
 	return NULL;
 }
 
+/* Make c the latest change of its slot. It supersedes the one before, and takes over what that
+ * would have stored or removed. */
 static void
 merge(struct batch *b, struct change *c, bool repeats)
 {
@@ -57,6 +60,7 @@ merge(struct batch *b, struct change *c, bool repeats)
 	htable_insert(&b->latest, &c->node, slot_hash(c->oid, c->name));
 }
 
+/* Make b->oh a handle of this object. */
 static int
 object_choose(struct batch *b, daos_obj_id_t oid)
 {
@@ -69,6 +73,7 @@ object_choose(struct batch *b, daos_obj_id_t oid)
 	return object_open(b->dfs, oid, &b->oh);
 }
 
+/* Add the outcome of c to the transaction, unless a later change supersedes it. */
 static int
 slot_write(struct batch *b, daos_handle_t th, const struct change *c)
 {
@@ -116,7 +121,8 @@ batch_arrays_close(struct delegs *r)
 		array_close(&r->arrays[i]);
 }
 
-/* An array that is not open takes the place of the least recently used one. */
+/* Get a handle of the array that c writes. An array that is not open yet replaces the least
+ * recently used one. */
 static int
 array_choose(struct delegs *r, const struct change *c, daos_handle_t *ret_oh)
 {
@@ -151,6 +157,7 @@ data_write(struct delegs *r, daos_handle_t th, const struct change *c)
 	return rc != 0 ? rc : daos_der2errno(daos_array_write(oh, th, &iod, &sgl, NULL));
 }
 
+/* Write the whole batch, and commit it. */
 static int
 attempt(struct batch *b, daos_handle_t th, bool apart)
 {

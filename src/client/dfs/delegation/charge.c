@@ -1,5 +1,5 @@
 /*
- * Charges a user for a name in a directory that counts for nobody, such as the top of a shared
+ * Charging a user for a name in a directory that belongs to no project, such as the top of a shared
  * container. Targets count an entry for the project of its directory. Each such name therefore has
  * a stand-in: a dkey in an object of the user's project, which holds a copy of the entry's values.
  * The transaction that adds or removes the name does the same to the stand-in.
@@ -29,7 +29,8 @@ name_has_stand_in(const struct dfs_inode *dir, daos_obj_id_t oid)
 	return project_of(oid) >= USER_PROJECT_MIN && dir_needs_stand_ins(dir);
 }
 
-/* The object has one group, and the superblock's redundancy. */
+/* Return the object with the stand-ins of the project of oid. It has one group, and the
+ * superblock's redundancy. */
 static daos_obj_id_t
 stand_ins_of(const dfs_t *dfs, daos_obj_id_t oid)
 {

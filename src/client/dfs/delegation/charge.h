@@ -1,4 +1,8 @@
-/* The stand-ins that charge users for their names at the top of a shared container. */
+/*
+ * Charging users for their names at the top of a shared container. Targets count an entry for the
+ * project of its directory, and that directory has none. Each such name therefore has a stand-in: a
+ * dkey in an object of the user's project, with a copy of the entry's values.
+ */
 #ifndef CLIENT_DFS_DELEGATION_CHARGE_H
 #define CLIENT_DFS_DELEGATION_CHARGE_H
 

@@ -2,12 +2,13 @@
  * The modification time of a directory.
  *
  * A directory's object changes with every attribute and every small write of its files. A request
- * that changes a name therefore carries a time, at most once per tick, and the name's group stores
+ * that changes a name therefore carries a time, at most once in 4 ms, and the name's group stores
  * it in the directory's header. The directory's time is the latest of its groups.
  *
  * For a directory of more than DIR_GROUPS_MAX groups, the client writes the time into the side
- * object instead, without waiting. There are several such stamps, so that the writers do not meet.
- * A directory without E_HEADER may also still have its time there.
+ * object instead, without waiting. A stored time is called a stamp. The side object has several, so
+ * that the writers do not conflict. A directory without E_HEADER may also still have its time
+ * there.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -78,7 +79,8 @@ dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t ob
 	return daos_der2errno(stamp_io(object, oh, th, dfs->id % stamp_nr(object), &ns, op));
 }
 
-/* The object has a punch. Has a rollback brought the directory back since? */
+/* Call this when the servers say that the directory was removed. Has a rollback brought it back
+ * since? */
 static bool
 is_restored(const struct stamp *s, daos_handle_t oh)
 {
@@ -95,7 +97,7 @@ is_restored(const struct stamp *s, daos_handle_t oh)
 		(daos_hlc2timespec(epoch, &changed) == 0 && ns_of_time(changed) < rollback_ns));
 }
 
-/* The condition keeps a late stamp out of a removed directory. */
+/* Store a stamp, and free it. The condition keeps a late stamp out of a removed directory. */
 static int
 stamp_job(void *arg)
 {
@@ -180,7 +182,8 @@ dfs_dir_changed(dfs_obj_t *dir, uint64_t ns)
 	dir_stamp_at(dir->dfs, dir->inode, ns);
 }
 
-/* Without the delegation, a write could replace the later time of another client's change. */
+/* Do the servers have this time already? The mount checks that because, without the delegation, its
+ * write could replace the later time of another client's change. */
 static bool
 time_is_stored(struct dfs_inode *dir, uint64_t ns)
 {
@@ -197,7 +200,8 @@ dir_time_store(struct dfs_inode *dir, bool exclusive)
 	uint64_t ns;
 	bool due;
 
-	/* Only a delayed change has not stored it. */
+	/* The groups store the time with each direct change, so only delayed ones leave work
+	 * here. */
 	if (dir_groups_store_time(dir->oid) && !delegs_delays(dir->dfs))
 		return;
 	inode_lock(dir);
@@ -221,11 +225,12 @@ dfs_dir_time_is_noted(dfs_obj_t *dir)
 	return dir_groups_store_time(dir->oid);
 }
 
+/* A read of all stamps of a directory, which may be in two objects. */
 struct stamps {
 	dfs_t *dfs;
 	daos_obj_id_t oids[2];
 	daos_handle_t ohs[2];
-	uint32_t first_nr; /* in the first object */
+	uint32_t first_nr; /* how many stamps the first object has */
 	uint64_t newest_ns;
 };
 

@@ -1,6 +1,7 @@
 /*
- * Extending the delegation of a widened directory to the groups of its extension. Each group then
- * enforces it for its own names, as the only group of a small directory does.
+ * Extending the delegation of a widened directory to its second object, the extension
+ * (../widen/README.md). Each group of the extension then enforces the delegation for its own names,
+ * as the only group of a small directory does.
  */
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/widen/layout.h"
@@ -45,7 +46,8 @@ extension_learn(struct delegs *r, const struct cached *c, struct dfs_inode *dir,
 	return 0;
 }
 
-/* A refusal is final for a claim, so any other error takes precedence. */
+/* Combine the results of two groups. A refusal (-DER_BUSY) is final for a claim, so any other error
+ * takes precedence. */
 static int
 error_merge(int rc, int other)
 {
@@ -123,8 +125,8 @@ extension_note(struct delegs *r, struct cached *c, struct extension_get *g, stru
 		base->opened |= group->opened;
 		deleg_unreached_add(&base->unreached, group->unreached.ranks, group->unreached.nr);
 	}
-	/* The groups' versions vouch for the items from now on, even if the lease comes too late.
-	 */
+	/* The groups' versions show from now on whether the cached entries are current, even if the
+	 * lease comes too late to be used. */
 	if (rc == 0 && c->claim == 0) {
 		if (!base->unchanged)
 			cached_clear(r, c);

@@ -1,6 +1,7 @@
 /*
- * The beginnings of files, from the lookup of an open() until the program reads them. Each belongs
- * to one answer about its file's size, and is as valid as that.
+ * A cache of the first bytes of files. The lookup of an open() fetches them together with the
+ * file's size, and they stay until the program reads them, or for about a second. They are valid
+ * for as long as that size is.
  */
 #include "client/dfs/core/cache_size.h"
 #include "client/dfs/delegation/table.h"

@@ -1,5 +1,6 @@
 /*
- * A directory's first page and its time, in the round trip that gets its delegation.
+ * Reading a directory's first entries and its time in the round trip that gets its delegation. The
+ * request for a delegation is called GET.
  *
  * The reads follow the GET to the same target, and carry NOTE_COVERED. The target serves them only
  * if it has granted that GET, so their answers are as good as later ones. It recalls nothing for
@@ -17,7 +18,8 @@ struct first_page {
 	struct page page;
 };
 
-/* A mount knows a directory that it has made, and mostly still has the right copy of an old one. */
+/* The reads are of no use for a directory that this mount has made, nor for one that it has cached
+ * before, because that copy is usually still right. */
 struct first_page *
 first_page_create(struct delegs *r, const struct cached *c, struct dfs_inode *dir)
 {
@@ -53,6 +55,7 @@ stamp_read(void *arg)
 	return dir_stamps_read(p->dir->dfs, p->dir->oid, &p->stamp_ns);
 }
 
+/* Run a read with NOTE_COVERED. Returns whether it has succeeded. */
 static bool
 covered_run(struct first_page *p, dc_job_fn_t fn)
 {
@@ -86,7 +89,7 @@ first_page_ask(struct first_page *p, struct dc_deleg *deleg)
 	return p->get_rc;
 }
 
-/* By another map, a repeated GET may have gone to another target than the reads. */
+/* If the pool map has changed, a repeated GET may have gone to another target than the reads. */
 bool
 first_page_is_current(const struct first_page *p, const struct cached *c)
 {

@@ -11,6 +11,8 @@ enum {
 	PAUSE_MAX_NS = MS_NS,
 };
 
+/* One tick of JOB_KEEP. It has old changes stored and unused delegations given up, and all of them
+ * if the mount or its session is ending. */
 static void
 keep(struct delegs *r, uint32_t tick)
 {

@@ -117,6 +117,7 @@ log_may_grow(const struct delegs *r)
 	       r->change_nr < 2 * LOG_NR && r->change_bytes < 4 * (size_t)LOG_BYTES && !r->losing;
 }
 
+/* Reserve space on the servers for one change. Returns whether it has some. */
 static bool
 change_reserve(struct delegs *r, uint64_t session, struct change *ch)
 {
@@ -130,7 +131,8 @@ change_reserve(struct delegs *r, uint64_t session, struct change *ch)
 	return ch->has_room;
 }
 
-/* What a buffer stores has its room. The servers may grant more once the log is stored. */
+/* A job that stores a buffer of write-behind has reserved its space already. If the servers refuse,
+ * they may grant more once the log is stored. */
 bool
 changes_reserve(struct delegs *r, struct change *first)
 {
@@ -153,7 +155,7 @@ makes_dir(const struct change *ch)
 	return ch->born && S_ISDIR(ch->e.mode);
 }
 
-/* It makes all that change_apply() needs. */
+/* Can the change be delayed now? This also allocates all that change_apply() needs. */
 static bool
 change_fits(struct delegs *r, const struct change *ch)
 {
@@ -174,6 +176,7 @@ change_fits(struct delegs *r, const struct change *ch)
 	       (!makes_dir(ch) || cached_find(r, ch->e.oid, true) != NULL);
 }
 
+/* Apply a delayed change to the cache. */
 static void
 change_apply(struct delegs *r, struct change *ch)
 {
@@ -213,7 +216,7 @@ change_apply(struct delegs *r, struct change *ch)
 		deleg_of_new(r, cached_find(r, ch->e.oid, false), ch->seq);
 }
 
-/* With the lock. */
+/* With the lock: free the change's item and object if nothing needs them. */
 static void
 change_tidy(struct delegs *r, const struct change *ch)
 {
@@ -226,6 +229,8 @@ change_tidy(struct delegs *r, const struct change *ch)
 		cached_tidy(r, c);
 }
 
+/* Give the changes of one call the next number, append them to the log, and apply them to the
+ * cache. */
 static void
 log_link(struct delegs *r, struct change *first)
 {
@@ -322,8 +327,8 @@ log_keep_room(dfs_t *dfs, struct room **room)
 	pthread_mutex_unlock(&r->log_lock);
 }
 
-/* A job that ends meanwhile has seen the work of the caller, who has held a lock since making it.
- */
+/* Start the log's jobs if they are needed. `running` is read without the lock. That is safe because
+ * the caller has held a lock since it made the work, so a job that ends meanwhile has seen it. */
 static void
 log_jobs_start(struct delegs *r)
 {
@@ -505,8 +510,8 @@ batch_choose(struct delegs *r, const struct change *tail, uint32_t *ret_nr)
 	return last;
 }
 
-/* A request names one user. The owner of a byte that is drawn from the batch pays for all of it, so
- * that over time users pay for their own parts. */
+/* Choose the user whom the batch's request names. It is the author of a pseudo-random byte of the
+ * batch, so that over time each user is charged for their own share. */
 static const struct obj_caller *
 batch_payer(const struct change *first, const struct change *last)
 {
@@ -519,8 +524,9 @@ batch_payer(const struct change *first, const struct change *last)
 	return first->caller;
 }
 
-/* Others may see the changes up to seq from now on. They must not find a new directory before its
- * targets know of the delegation. */
+/* Prepare to store the changes up to seq, which others may see from now on. It waits for the claims
+ * that those need, because nobody may find a new directory before its targets know of the
+ * delegation. */
 static int
 batch_close(struct delegs *r, uint64_t seq)
 {
@@ -542,6 +548,7 @@ batch_close(struct delegs *r, uint64_t seq)
 	}
 }
 
+/* After a loss: empty an object's cache, and give up its delegation. */
 static void
 object_forget(struct delegs *r, daos_obj_id_t oid)
 {
@@ -600,6 +607,7 @@ log_cut(struct delegs *r, struct change *last, bool lost)
 	return first;
 }
 
+/* Report the files and names whose changes, up to last, are lost. */
 static void
 changes_lose(struct delegs *r, const struct change *last, int err)
 {
@@ -624,8 +632,9 @@ changes_lose(struct delegs *r, const struct change *last, int err)
 	loss_end(&l);
 }
 
-/* The session ends first. Nothing that depends on the lost changes can then be stored, and nobody
- * waits for a file whose E_DELAYED they would have cleared. */
+/* Drop the whole log, and report the loss. The session ends first. Nothing that depends on the lost
+ * changes can then be stored, and nobody waits for a file whose E_DELAYED they would have
+ * cleared. */
 static void
 log_lose(struct delegs *r, uint64_t session, int err)
 {
@@ -647,8 +656,8 @@ log_lose(struct delegs *r, uint64_t session, int err)
 	changes_free(r->dfs, first);
 }
 
-/* The servers have not said whether they have the batch. Returns whether to try again. The end of
- * the mount makes no difference, because the calls have succeeded. */
+/* Record that the servers have not said whether they have the batch. Returns whether to try again.
+ * An unmount is no reason to give up, because the calls that made the changes have succeeded. */
 static bool
 silence_note(struct delegs *r)
 {

@@ -1,17 +1,21 @@
 /*
- * Getting many read delegations back with one request. A program that starts again needs the
- * objects that it needed before, so a mount that keeps finding its copies unchanged also asks for
- * those that it last used at about the same time.
+ * Getting many read delegations back with one GET request. A program that starts again needs the
+ * objects that it needed before. If the targets keep confirming that the mount's cached copies are
+ * unchanged, a GET therefore also asks for the objects that the mount last used at about the same
+ * time.
  */
 #include "client/dfs/delegation/table.h"
 
 enum {
-	STREAK_MIN = 8, /* more than the path of a single file has */
+	/* Confirmed copies in a row before that begins. It is more than the path of a single file
+	 * has. */
+	STREAK_MIN = 8,
 	STREAK_GAP_MS = 1000,
 	TOGETHER_MS = 5000,
 	SEARCH_MAX = 1024, /* objects, in each direction */
 };
 
+/* May the GET for c also ask for `other`? */
 static bool
 goes_with(const struct cached *c, const struct cached *other)
 {

@@ -17,7 +17,8 @@ time_find(struct delegs *r, daos_obj_id_t dir)
 	return deleg_holds(r, c) ? c : NULL;
 }
 
-/* The grant would have named a time that is not stored yet. */
+/* Get the directory's time under a delegation. If the grant has not named it, the stored time is
+ * the true one, so the mount reads that. DELEGS_MISS: the delegation has ended. */
 static int
 covered_get(struct delegs *r, struct dfs_inode *dir, uint64_t *ret_ns)
 {
@@ -50,6 +51,8 @@ groups_count(const struct dir_objects *objects, void *arg)
 	return 0;
 }
 
+/* Get a delegation that covers the directory's time, unless the mount has one. Returns whether it
+ * has one now. */
 static bool
 time_generation(struct dfs_inode *dir)
 {
@@ -81,6 +84,7 @@ delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns)
 	return time_generation(dir) ? covered_get(dir->dfs->delegs, dir, ret_ns) : DELEGS_MISS;
 }
 
+/* Advance the cached time. asked_ns is as for delegs_stamp_note(). */
 static void
 stamp_note(struct delegs *r, struct cached *c, uint64_t ns, uint64_t asked_ns)
 {

@@ -1,17 +1,17 @@
 /*
- * What a read delegation vouches for: what the mount remembers of a file, and what the host's own
- * caches may keep.
+ * Deciding whether a read delegation guarantees what the mount remembers of a file, and for how
+ * long the host (dfuse) may cache that too.
  *
- * A file's delegation is that of its home. Its *generation* is a number that stays the same for as
- * long as no other client can have changed the file. The inode keeps it with what was read under
- * it.
+ * A file's delegation is that of its home, a group of targets that 64 files share. Its *generation*
+ * is a number that stays the same for as long as no other client can have changed the file. The
+ * inode keeps it with what was read under it.
  */
 #include "client/dfs/delegation/delegation.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/core/superblock.h"
 
-/* With the lock: until when the delegation of the home covers the file; 0: it does not. */
+/* With the lock: return until when the home's delegation covers the file with this index, or 0. */
 static uint64_t
 file_until(struct delegs *r, struct cached *home, uint64_t key)
 {
@@ -73,6 +73,8 @@ dfs_obj_cover(dfs_obj_t *obj, bool obtain)
 
 /* --- for the host --- */
 
+/* Add a delegation whose lease ends at until_ns to t. Returns false if the mount does not hold
+ * it. */
 static bool
 trust_add(struct dfs_trust *t, const struct cached *c, uint64_t until_ns)
 {
@@ -83,7 +85,8 @@ trust_add(struct dfs_trust *t, const struct cached *c, uint64_t until_ns)
 	return true;
 }
 
-/* With the lock: the entry of the slot, if the mount is sure of it. */
+/* With the lock: return the cached entry of a name if a delegation guarantees it, and add that
+ * delegation to t. Otherwise return NULL. */
 static const struct dfs_entry *
 entry_trust(struct delegs *r, daos_obj_id_t dir, const char *name, struct dfs_trust *t)
 {
@@ -137,6 +140,7 @@ struct remembered {
 	char name[DFS_MAX_NAME + 1];
 };
 
+/* Copy what the mount remembers. Returns false if the inode is gone, or its place is unknown. */
 static bool
 remembered_get(const struct dfs_inode *inode, struct remembered *m)
 {

@@ -1,6 +1,6 @@
 /*
- * Fetching ahead in a walk of a tree. A program that has listed a directory and then needs a cold
- * subdirectory gets the next ones in the same round trip.
+ * Fetching ahead in a walk of a tree. A program that has listed a directory and then needs a
+ * subdirectory that is not cached gets the next ones in the same round trip.
  *
  * Each of them costs one unit of the mount's credit, and only the directories that programs use
  * earn it. So a mount fetches at most WALK_EARNED directories in vain for each one that it needs.
@@ -29,7 +29,8 @@ walk_earn(struct delegs *r)
 		r->walk_credit += WALK_EARNED;
 }
 
-/* With a lock of the directory. */
+/* Has the mount nothing of this directory, and may it ask for its delegation? The caller holds a
+ * lock of the directory. */
 static bool
 is_cold(struct delegs *r, daos_obj_id_t dir)
 {

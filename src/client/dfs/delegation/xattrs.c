@@ -8,7 +8,8 @@
 
 enum { ACL_MAX_BYTES = 1024, OTHERS = 4, ALL = (2 << OTHERS) - 1, NO_XATTR = OTHERS + 1 };
 
-/* In the order of the bits of item.absent. The next bit stands for all other attributes. */
+/* The attributes that have a bit in item.absent, in the order of those bits. The next bit stands
+ * for all other attributes. */
 static const char *const akeys[OTHERS] = {XATTR_PREFIX ACL_ACCESS, XATTR_PREFIX ACL_DEFAULT,
 					  XATTR_PREFIX "security.selinux",
 					  XATTR_PREFIX DUNS_XATTR_NAME};
@@ -39,7 +40,8 @@ xattrs_reset(struct delegs *r, struct item *item, bool has_none)
 	item->absent = has_none ? ALL : 0;
 }
 
-/* A value without room is left to the servers, which report its size. */
+/* A value that does not fit into the caller's buffer is left to the servers, which report its
+ * size. */
 bool
 xattrs_give(const struct item *item, struct entry_more *more)
 {
@@ -83,7 +85,8 @@ change_add_xattrs(struct change *c, const struct entry_more *more)
 	return true;
 }
 
-/* An insert that has any attribute has all of them. */
+/* If an insert has an ACL, it has all attributes of the entry, so the others are known to be
+ * absent. */
 void
 item_change(struct delegs *r, struct item *item, const struct change *ch)
 {
@@ -143,7 +146,8 @@ listing_step(const char *akey, void *arg)
 	return l->fn(akey, l->arg);
 }
 
-/* Returns what is known to be absent, which includes `found` if the entry has not changed. */
+/* Return the bits of the attributes that are known to be absent. First add `found` to them, if the
+ * entry has not changed since the earlier probe. */
 static uint8_t
 absent_exchange(struct delegs *r, struct slot s, struct probe *probe, uint8_t found)
 {

@@ -34,14 +34,14 @@ enum purpose { SEARCH, LIST_OLD, LIST_NEW };
 
 struct differ {
 	struct graph g;
-	uint64_t entry_nr; /* read so far */
+	uint64_t entry_nr; /* the entries read so far */
 
-	struct pointers queue; /* of directories */
+	struct pointers queue; /* the directories to walk */
 	enum purpose purpose;
-	uint32_t walk;
+	uint32_t walk;               /* the number of the current walk */
 	struct entry_filter *filter; /* of the walk */
 	daos_obj_id_t sought[FILTER_IDS_MAX];
-	uint32_t sought_nr; /* 0: the walk reads all entries */
+	uint32_t sought_nr; /* 0 if the walk reads all entries */
 };
 
 /* What one coroutine reads into. */
@@ -168,7 +168,7 @@ digest_of(const struct dfs_entry *e, const uint8_t *body)
 	};
 }
 
-/* NULL: there is no memory. */
+/* Get the node of an entry, or NULL if there is no memory. */
 static struct node *
 node_of_entry(struct graph *g, const struct dfs_entry *e)
 {
@@ -182,7 +182,8 @@ node_of_entry(struct graph *g, const struct dfs_entry *e)
 	return node;
 }
 
-/* The S3 gateway changes the tags of an object without a trace in its inode. */
+/* Read an entry and make its digest. That includes the attribute of the S3 gateway, which changes
+ * the tags of an object without a trace in its inode. */
 static int
 digest_read(struct lane *lane, struct slot slot, struct dfs_entry *ret_e, struct digest *ret)
 {
@@ -215,7 +216,8 @@ slot_read(struct lane *lane, enum age age, daos_obj_id_t oid, const char *key,
 	return rc;
 }
 
-/* The servers may have reported the names of a directory under the id of its extension. */
+/* Replace the id of an extension by that of its base. The servers may have reported the names of a
+ * directory under the id of its extension. */
 static int
 base_find(struct lane *lane, void *item)
 {
@@ -400,7 +402,7 @@ walk_begin(struct differ *d, enum purpose purpose)
 	d->queue.nr = 0;
 }
 
-/* A search for many nodes reads all entries. */
+/* Make the filter of a walk. A search for too many nodes reads all entries. */
 static int
 walk_filter_create(struct differ *d)
 {
@@ -435,7 +437,8 @@ distance_cmp(const void *a, const void *b)
 	return (x->distance > y->distance) - (x->distance < y->distance);
 }
 
-/* A file is often in a directory that its creator made shortly before, so those come first. */
+/* Sort the directories of one level for a search. A file is often in a directory that its creator
+ * made shortly before, so those come first. */
 static void
 level_sort(const struct differ *d, void **dirs, uint64_t nr)
 {
@@ -469,7 +472,8 @@ walk_run(struct differ *d)
 	return rc;
 }
 
-/* How many names must be known of a node. One that has lost its only name has none. */
+/* How many new names of a node the search has to find. One that has lost its only name needs
+ * none. */
 static uint32_t
 names_needed(const struct graph *g, const struct node *node)
 {
@@ -478,7 +482,8 @@ names_needed(const struct graph *g, const struct node *node)
 	return node->touched && node != g->top && node->names[OLD] == NULL;
 }
 
-/* For the nodes before `first`, the whole tree has been searched already. */
+/* Search the new tree for the names that nodes lack. The nodes before `first` are skipped, because
+ * the whole tree has been searched for them already. */
 static int
 search(struct differ *d, uint64_t first)
 {
@@ -500,7 +505,8 @@ search(struct differ *d, uint64_t first)
 	return rc != 0 ? rc : walk_run(d);
 }
 
-/* A listing can show that further directories were in the tree, so it repeats. */
+/* List the directories that have left or entered the tree. A listing can show that further
+ * directories were in the tree, so this repeats. */
 static int
 strays_list(struct differ *d, enum purpose purpose)
 {

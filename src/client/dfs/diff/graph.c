@@ -99,7 +99,7 @@ graph_fini(struct graph *g)
 
 /* --- places --- */
 
-/* The bound ends the loop that a damaged container may have. */
+/* The count bounds the walk, because a damaged container may have a loop of directories. */
 bool
 dir_in_tree(const struct graph *g, const struct node *dir, enum age age)
 {
@@ -119,8 +119,9 @@ dir_survives(const struct graph *g, const struct node *dir)
 	return true;
 }
 
-/* Follow the names of one age upwards; with follow_renames, the new ones from the first directory
- * that survives. Returns the length, and with `end` writes the path so that it ends there. */
+/* Build the path of a name by following the names of one age upwards. With follow_renames, it
+ * changes to the new names at the first directory that survives. Returns the length. If `end` is
+ * not NULL, it writes the path so that it ends there. */
 static size_t
 path_trace(const struct graph *g, const struct name *name, enum age age, bool follow_renames,
 	   char *end)
@@ -144,7 +145,7 @@ path_trace(const struct graph *g, const struct name *name, enum age age, bool fo
 	}
 }
 
-/* name NULL: of the top. */
+/* Return a new string with the path of a name, or with that of the top if `name` is NULL. */
 static char *
 path_make(const struct graph *g, const struct name *name, enum age age, bool follow_renames)
 {

@@ -1,6 +1,7 @@
 /*
  * The part of two trees that a diff has looked at. A node is a file, directory or link, known by
- * its id. A name says which node an entry of a directory was, and which it is.
+ * its id. A name is an entry of a directory, with the node that it has in the old tree and the one
+ * that it has in the new tree.
  */
 #ifndef CLIENT_DFS_DIFF_GRAPH_H
 #define CLIENT_DFS_DIFF_GRAPH_H
@@ -18,17 +19,18 @@ struct digest {
 
 struct node {
 	struct hnode link;
-	daos_obj_id_t oid; /* that of its side object until the type is known */
+	daos_obj_id_t oid; /* the id of its side object until the type is known */
+	/* Its names in each tree, chained by name.next. */
 	struct name *names[AGES];
 	struct digest digest[AGES];
-	uint32_t name_nr;  /* of names[NEW] */
+	uint32_t name_nr;  /* the length of names[NEW] */
 	uint32_t nlink;    /* in the new tree, if its inode is in the side object */
 	uint32_t lacks_nr; /* names that the search still has to find */
-	uint32_t walk;     /* the last one that has queued it */
+	uint32_t walk;     /* the number of the last walk that has queued it */
 	uint32_t distance; /* of a queued directory, from the nearest id that is sought */
 	uint16_t type;
 	bool touched : 1; /* the servers have reported its object or its side object */
-	bool written : 1; /* its array */
+	bool written : 1; /* the servers have reported a change of its array */
 	bool in_side : 1; /* its side object may hold its inode */
 	bool marked : 1;  /* its array may be that of a migrated file, which has another id */
 	bool side_read : 1;
@@ -39,7 +41,7 @@ struct name {
 	struct hnode link;
 	struct node *dir;
 	struct node *node[AGES]; /* NULL: there is no such entry */
-	struct name *next[AGES]; /* of that node */
+	struct name *next[AGES]; /* the next name of the same node */
 	char text[];
 };
 
@@ -55,7 +57,7 @@ struct graph {
 	struct node *top;
 	struct htable node_table, name_table;
 	struct pointers nodes, names; /* all of them */
-	uint64_t lacks_nr;            /* the sum of the nodes' */
+	uint64_t lacks_nr;            /* the sum of lacks_nr of all nodes */
 };
 
 int pointers_add(struct pointers *p, void *item);
@@ -69,7 +71,8 @@ void graph_fini(struct graph *g);
 
 /* Do the known names lead from the directory up to the top? */
 bool dir_in_tree(const struct graph *g, const struct node *dir, enum age age);
-/* Is it in both trees, and for a diff by file also at the same path? */
+/* Is the directory in both trees? With dfs_diff.by_file, it must also have the same path in
+ * both. */
 bool dir_survives(const struct graph *g, const struct node *dir);
 /* Fill g->diff with the result. */
 int graph_changes(struct graph *g);

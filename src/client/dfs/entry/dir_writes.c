@@ -1,7 +1,8 @@
 /*
- * The write delegations of wide directories. The first group of a directory keeps its delegations,
- * but does not see the changes of the other groups. A mount therefore announces those there, as it
- * announces the writes of an array at the file's home.
+ * The write delegations of directories with several groups. The first group keeps the directory's
+ * delegations, but does not see the changes in the other groups. Before such a change, a mount
+ * therefore asks the first group for a write delegation, which recalls the readers. The writers of
+ * an array do the same at the file's home (server/object/delegation/README.md).
  */
 #include <daos/common.h>
 
@@ -18,7 +19,8 @@ struct dir_write {
 	struct hnode node;
 	struct list by_use;
 	daos_obj_id_t oid;
-	uint64_t spared; /* the session whose delegations it has not recalled, or 0 */
+	/* For a helper: its mount's session, whose delegations were not recalled. */
+	uint64_t spared;
 	bool of_names;
 	uint64_t used_ns, asked_ns;
 	uint64_t granted_ns; /* when the last request that has succeeded was sent, or 0 */
@@ -92,7 +94,8 @@ is_sure(const struct dir_write *w, uint64_t at_ns)
 	return w->granted_ns != 0 && at_ns < w->granted_ns + VALID_NS;
 }
 
-/* Nobody ends this delegation, so its grant follows from the directory. */
+/* Ask for the delegation. It is never released, so its number can simply follow from the
+ * directory's id. */
 static int
 renew(dfs_t *dfs, daos_obj_id_t oid, bool of_names)
 {
@@ -133,6 +136,7 @@ dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names)
 	return w == NULL ? ENOMEM : due ? renew(dfs, dir, of_names) : 0;
 }
 
+/* Find a delegation that was used since began_ns, but may have expired before ended_ns. */
 static bool
 lapsed_find(dfs_t *dfs, uint64_t began_ns, uint64_t ended_ns, struct dir_write *ret_w)
 {

@@ -1,4 +1,4 @@
-/* The struct stat of an entry. */
+/* Filling a struct stat from an entry, and from the size and time of its array or directory. */
 #include <stdckdint.h>
 
 #include "base/ids/oid_range.h"

@@ -1,10 +1,14 @@
-/* What dfuse needs for file handles and lasting offsets (README.md). Results are errno values. */
+/*
+ * What dfuse needs to be exported over NFS: finding a file by its number, and positions in listings
+ * that stay valid (README.md). Results are errno values.
+ */
 #ifndef CLIENT_DFS_EXPORT_H
 #define CLIENT_DFS_EXPORT_H
 
 #include "client/dfs/delegation/host.h"
 
-/* The hints of one mount. Threads may share them. */
+/* A mount's table of hints. A hint names an entry that a file once had. Threads may share the
+ * table. */
 struct dfs_hints;
 
 #pragma GCC visibility push(default)
@@ -12,7 +16,8 @@ struct dfs_hints;
 /* Create an empty table of hints, or return NULL without memory. */
 struct dfs_hints *dfs_hints_create(dfs_t *dfs);
 void dfs_hints_destroy(struct dfs_hints *hints);
-/* Remember where the mount has seen obj. Returns whether dfs_hints_store() has new work. */
+/* Remember the entry in which the mount has seen obj. Returns whether dfs_hints_store() now has
+ * hints to write to the container. */
 bool dfs_hint_note(struct dfs_hints *hints, dfs_obj_t *obj);
 void dfs_hints_store(struct dfs_hints *hints);
 /* Get an object that only names the file, with its present attributes. ESTALE: no file with a name

@@ -1,4 +1,8 @@
-/* Hints in memory, and in the container. FORMAT.md has the stored bytes. */
+/*
+ * Keeping hints in memory, and storing them in the container. A hint names an entry that a file
+ * once had, so that the file can be found by its number (README.md). ../FORMAT.md has the stored
+ * bytes.
+ */
 #include "client/dfs/export/hints.h"
 
 #include <endian.h>
@@ -26,10 +30,10 @@ enum {
 };
 
 struct known {
-	struct hnode node; /* its hash is a bijection of the number */
+	struct hnode node; /* no two numbers have the same hash */
 	struct list link;
 	struct hint hint;
-	uint32_t stored_s; /* noted_s of the hint that is stored, or about to be; 0: none */
+	uint32_t stored_s; /* noted_s of the hint that is stored or about to be, or 0 */
 };
 
 struct dfs_hints *
@@ -72,7 +76,8 @@ find_locked(const struct dfs_hints *hints, uint64_t number)
 	return node != NULL ? container_of(node, struct known, node) : NULL;
 }
 
-/* NULL: no memory. */
+/* Keep a hint in memory, in place of the oldest if there are too many. Returns NULL without
+ * memory. */
 static struct known *
 remember_locked(struct dfs_hints *hints, const struct hint *hint)
 {
@@ -277,7 +282,8 @@ block_has_expired(dfs_t *dfs, uint64_t block)
 	return true;
 }
 
-/* Examine the next stored block. After a failure, the next round over the objects does. */
+/* Remove the next stored block if it has expired. After a failure, the next round over the objects
+ * tries it again. */
 static void
 expiry_step(struct dfs_hints *hints)
 {

@@ -1,4 +1,7 @@
-/* Hints: where a file once had a name. */
+/*
+ * The table of hints. A hint names an entry that a file once had, so that the file can be found by
+ * its number (README.md).
+ */
 #ifndef CLIENT_DFS_EXPORT_HINTS_H
 #define CLIENT_DFS_EXPORT_HINTS_H
 
@@ -9,6 +12,7 @@
 
 struct hint {
 	daos_obj_id_t oid, dir;
+	/* The position of its name in the listing of dir. */
 	uint64_t position;
 	uint32_t type;    /* S_IFMT bits; 0: a search has not found the number */
 	uint32_t noted_s; /* by the wall clock */
@@ -17,11 +21,12 @@ struct hint {
 struct dfs_hints {
 	dfs_t *dfs;
 	_Atomic bool searching;
-	_Atomic uint64_t lo_end; /* the container has allocated the ranges of ids below it */
-	_Atomic bool expiring;   /* its setter owns the next two */
-	uint32_t expiry_idx;     /* of a hint object */
+	_Atomic uint64_t lo_end; /* the container has allocated only ids whose `lo` is below this */
+	/* A thread is removing old hints. It owns the next two fields. */
+	_Atomic bool expiring;
+	uint32_t expiry_idx; /* the index of the hint object that it examines next */
 	daos_anchor_t expiry_anchor;
-	pthread_mutex_t lock; /* of the rest */
+	pthread_mutex_t lock; /* guards the fields below */
 	struct htable table;
 	struct list by_age;
 	struct hint *unstored;

@@ -1,4 +1,7 @@
-/* Finding a file by its number: by a hint, or else by searching the tree. */
+/*
+ * Finding a file by its number, which is a part of its object id (README.md). A hint names an entry
+ * that the file once had. Without one, the mount searches the tree.
+ */
 #include <daos/common.h>
 
 #include "base/hash.h"
@@ -16,7 +19,9 @@ enum {
 
 /* --- following a hint --- */
 
-/* ENOENT: the entry no longer has the file. ESPIPE: the hint may not name the entry. */
+/* Get the file from the entry that a hint names. Returns ENOENT if that entry no longer has the
+ * file, and ESPIPE if the directory has widened since, so that the hint's position may be
+ * outdated. */
 static int
 entry_inspect(dfs_t *dfs, const struct hint *hint, struct dir_group *ret_group,
 	      struct dfs_inode **ret_inode)
@@ -47,7 +52,8 @@ entry_inspect(dfs_t *dfs, const struct hint *hint, struct dir_group *ret_group,
 	return rc;
 }
 
-/* group is that of a record in a header, or else has a nil directory. */
+/* Find the file of a hint, also if it has moved. `group` is the one whose header has the file's
+ * record, or else has a nil directory. */
 static int
 hint_follow(dfs_t *dfs, const struct hint *hint, struct dir_group group, dfs_obj_t **ret_obj)
 {
@@ -74,7 +80,8 @@ hint_follow(dfs_t *dfs, const struct hint *hint, struct dir_group group, dfs_obj
 	return rc;
 }
 
-/* ENOENT: no hint has the answer. */
+/* Find the file by its hint. Returns ESTALE if it is known to be gone, and ENOENT if the tree has
+ * to be searched. */
 static int
 hint_try(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 {
@@ -99,7 +106,7 @@ struct search {
 	struct dfs_walk walk;
 	struct dfs_hints *hints;
 	uint64_t number;
-	struct hint found;      /* its type is 0 until then */
+	struct hint found;      /* its type is 0 until the file is found */
 	struct dir_group group; /* whose header has the file's record */
 	uint64_t renamed;       /* a digest of the entries that have moved */
 	int error;              /* of a directory that could not be read */
@@ -120,7 +127,8 @@ record_take(struct search *s, struct place *p, struct dir_group group)
 	place_put(s->hints->dfs, p);
 }
 
-/* A rename within a group may have hidden the file from the last search. */
+/* Look for the file's record in the headers of a directory. A rename within a group may have hidden
+ * the file from the last search. */
 static void
 headers_search(struct search *s, daos_obj_id_t dir)
 {
@@ -222,7 +230,8 @@ search(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 	return s.found.type != 0 ? hint_follow(hints->dfs, &s.found, s.group, ret_obj) : ESTALE;
 }
 
-/* Only a mount that may write can ask how many ids the container has given out. */
+/* Can the container have given out this number? Only a mount that may write can ask how many ids it
+ * has given out, so others assume that it has. */
 static bool
 may_be_allocated(struct dfs_hints *hints, uint64_t number)
 {

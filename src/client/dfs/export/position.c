@@ -1,4 +1,7 @@
-/* The positions of names in a directory. */
+/*
+ * The positions of names in a directory's listing. dfuse uses them as offsets that stay valid
+ * (README.md).
+ */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,7 @@
-/* Conditions on entries as filters on the stored inode (FORMAT.md), and listings through them. */
+/*
+ * Translating a condition on entries into a filter that the servers apply to the stored inode
+ * (../FORMAT.md), and listing a directory with such a filter.
+ */
 #include "client/dfs/find/filtered.h"
 
 #include <errno.h>
@@ -12,7 +15,8 @@ enum { PARTS_MAX = 1024, ID_OFF = 4, FLAGS_OFF = 88 };
 
 static char inode_akey[] = INODE_AKEY;
 
-/* An entry holds a field if its flags, under the mask, are these. */
+/* Where each field is in the stored inode. An entry holds the field if its flags, masked with
+ * flags_mask, equal `flags`. */
 static const struct field_row {
 	uint8_t off, bytes;
 	uint32_t flags_mask, flags;
@@ -148,7 +152,8 @@ name_add(struct entry_filter *f, const struct dfs_cond *c)
 	pattern->part.num_constants = 1;
 }
 
-/* chain: the AND or OR, with the operation chain_op, of which c is an operand. NULL: none. */
+/* Add a condition to the filter. `chain` is the AND or OR of which it is an operand, or NULL, and
+ * chain_op is the operation of that. */
 static void
 cond_add(struct entry_filter *f, const struct dfs_cond *c, struct part *chain,
 	 enum dfs_cond_op chain_op)
@@ -217,7 +222,8 @@ entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_fi
 	return filter_end(f, ret_f);
 }
 
-/* The bytes at this offset of an entry's id equal those of one of the filter's ids. */
+/* Add the condition that the bytes at this offset of an entry's id equal those of one of the
+ * filter's ids. */
 static void
 id_half_add(struct entry_filter *f, uint32_t id_nr, size_t off, size_t bytes)
 {

@@ -13,8 +13,8 @@
 #include <daos_fs.h>
 
 /*
- * A condition on a directory entry. The servers let an entry pass whenever it does not hold the
- * field: a large file's size, for example, is in its array. So the caller has to test again.
+ * A condition on a directory entry. The servers let an entry pass if it does not store the field: a
+ * large file's size, for example, is in its array. So the caller has to test again.
  */
 struct dfs_cond {
 	enum dfs_cond_op {
@@ -35,7 +35,8 @@ struct dfs_cond {
 		DFS_FIELD_UID,
 		DFS_FIELD_GID,
 		DFS_FIELD_SIZE,
-		DFS_FIELD_ATIME, /* at most the true one; times are whole seconds */
+		/* The stored time, which may be too early; times are whole seconds. */
+		DFS_FIELD_ATIME,
 		DFS_FIELD_MTIME,
 		DFS_FIELD_CTIME,
 		DFS_FIELD_STORED_CTIME, /* which a write to an array does not change */
@@ -45,6 +46,7 @@ struct dfs_cond {
 	int64_t value;
 };
 
+/* An entry that a walk has found. */
 struct dfs_found {
 	const char *path; /* the walk's path, and the names below it */
 	const char *name; /* in path */
@@ -56,9 +58,11 @@ struct dfs_found {
 	dfs_obj_t *obj;                /* of a directory, and of the top */
 	bool has_xattrs;               /* it may have some */
 	bool failed;                   /* a part of the directory could not be read */
-	uint64_t *sum;    /* for the caller: a number of its directory; NULL for the top */
-	uint64_t own_sum; /* of a directory: visit() may set what its number begins with */
-	uint64_t *raw_sum, own_raw_sum; /* a second number of the same kind */
+	/* A counter of the entry's directory, which the caller may add to. It is NULL for the
+	 * top. */
+	uint64_t *sum;
+	uint64_t own_sum; /* for a directory: its own counter, whose first value visit() may set */
+	uint64_t *raw_sum, own_raw_sum; /* a second counter that works in the same way */
 };
 
 enum { DFS_WALK_DEPTH_MAX = 4096 };
@@ -70,15 +74,17 @@ struct dfs_walk {
 	/* These cost a request for each large file or directory. Without them, the size and the
 	 * times in the stat of such an entry are wrong. */
 	bool measure_files, measure_dirs;
-	/* The client reads every entry, and so verifies its checksum. The walk
-	 * reads nothing else, neither of the top nor of a hard link, and has no limit of depth. */
+	/* Read only the entries, and all of them on the client, which verifies their checksums. The
+	 * walk then reads nothing else, neither of the top nor of a hard link, and has no limit of
+	 * depth. */
 	bool raw;
 	bool read_atimes; /* without it, access times may be too early */
 	/* A callback sets it to end the walk after the entries that have been read already. */
 	bool reads_no_more;
 	/* A directory comes before its entries. There is no other order. */
 	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f);
-	/* After all below a directory: as for visit(), but for failed and own_sum. May be NULL. */
+	/* Called after everything below a directory. dir is as in visit(), except that failed and
+	 * own_sum are final. May be NULL. */
 	void (*leave)(struct dfs_walk *w, const struct dfs_found *dir);
 	/* A part of the tree cannot be read. The walk goes on with the rest. */
 	void (*fail)(struct dfs_walk *w, const char *path, int rc);

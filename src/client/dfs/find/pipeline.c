@@ -123,7 +123,8 @@ entry_return(struct listing *l, const char *name, const struct dfs_entry *e)
 	l->file_sizes[l->file_nr++] = (e->flags & E_SMALL) != 0 ? (uint32_t)e->body_len : 0;
 }
 
-/* The servers cannot test the ctime of a hard link. */
+/* Return one entry of the page to the caller. The servers cannot test the ctime of a hard link, so
+ * that is done here. */
 static int
 entry_take(struct listing *l, uint32_t i, struct kept *kept)
 {

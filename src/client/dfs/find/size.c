@@ -30,7 +30,8 @@ wanted_visit(struct dfs_walk *walk, struct dfs_found *f)
 	return w->found || w->rc == ELOOP ? DFS_WALK_STOP : DFS_WALK_ON;
 }
 
-/* The id of a small file does not say where its entry is. The last resort is a search. */
+/* Get the size of a small file. Its id does not say where its entry is, so unless the mount knows
+ * that, the tree is searched. */
 static int
 small_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t *ret_size)
 {

@@ -110,7 +110,8 @@ task_end(struct walker *k, struct task *t)
 	free(t);
 }
 
-/* Only one group of a directory waits on the stack before it is begun, however many there are. */
+/* Begin one group of a directory, and push a task for the next group. So only one group of a
+ * directory waits on the stack before it is begun, however many there are. */
 static int
 task_begin(struct walker *k, struct task *t)
 {
@@ -123,7 +124,7 @@ task_begin(struct walker *k, struct task *t)
 	return rc == 0 && t->group + 1 < group_nr ? task_add(k, t->dir, t->group + 1) : rc;
 }
 
-/* After a success the walk has f->obj. */
+/* Queue a directory. After a success the walk owns f->obj. */
 static int
 dir_add(struct walker *k, struct dir *parent, const struct dfs_found *f)
 {
@@ -198,7 +199,8 @@ is_measured(const struct walker *k, const struct dfs_entry *e)
 	       entry_is_measured(e);
 }
 
-/* An array is freed in whole chunks. The file may have left it since the listing, or be gone. */
+/* Read the entry again after its size was measured. The file may have been migrated or removed
+ * since the listing, and its array is then freed in whole chunks. */
 static int
 size_confirm(struct walker *k, struct scan *s, uint32_t i)
 {
@@ -291,7 +293,8 @@ path_begin(struct walker *k, const struct dir *d)
 	return k->path + len;
 }
 
-/* *ret_taken: the walk has taken f->obj. */
+/* Call visit(), and queue a directory unless it says otherwise. *ret_taken tells whether the walk
+ * now owns f->obj. */
 static int
 found_visit(struct walker *k, struct dir *parent, struct dfs_found *f, bool *ret_taken)
 {

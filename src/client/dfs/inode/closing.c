@@ -1,8 +1,8 @@
 /*
- * Ending the delegations of files. Closing a small file sends nothing by itself: one request ends
- * many delegations at a target. Until then another client that removes the file only takes longer.
- * The threads of a program collect them separately. dfuse sends them by a timer, so it has one
- * list.
+ * Returning the delegations of files that were closed. Closing a small file sends nothing by
+ * itself: its delegation is queued, and one request returns many to a target. Meanwhile another
+ * client can still remove the file, which only takes longer. Each thread of a program has a queue
+ * of its own. dfuse sends them by a timer, so it has one queue.
  */
 #include <stdlib.h>
 
@@ -10,16 +10,16 @@
 #include "client/dfs/inode/orphan.h"
 
 enum {
-	TARGETS_MAX = 32, /* for which delegations wait */
-	WAIT_MS = 1000,   /* then the next close sends them */
-	GATHER_MS = 25,   /* for those that keep other mounts from caching */
+	TARGETS_MAX = 32, /* the most targets that have a queued request */
+	WAIT_MS = 1000,   /* after this time, the next close sends the queued request */
+	GATHER_MS = 25,   /* the wait for delegations that keep other mounts from caching */
 };
 
-/* It may outlive its mount. */
+/* A queued request that returns delegations to one target. It may outlive its mount. */
 struct closing {
 	struct list link;
 	struct orphans *owner;
-	uint32_t shard; /* of owner->closings */
+	uint32_t shard; /* its index in owner->closings */
 	daos_handle_t coh;
 	uint64_t user, since_ns;
 	bool frees; /* the mount may free orphans */
@@ -59,7 +59,8 @@ closing_queue_locked(struct closing *c)
 	c->owner->closings[c->shard].nr++;
 }
 
-/* Returns the request that is due, or NULL. With now, that is the one with this delegation. */
+/* Queue the return of a delegation. Returns a request that the caller should send now, or NULL.
+ * With `now`, that is the one with this delegation. */
 static struct closing *
 closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
 {
@@ -97,7 +98,8 @@ closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
 	return c;
 }
 
-/* Returns whether the file `asked` is wanted. The mount remembers the other ones that are. */
+/* Send a request. Its answer names the files that another client wants to free. Returns whether
+ * `asked` is one of them; the mount remembers the others as orphans. */
 static bool
 closing_send(struct closing *c, daos_obj_id_t asked)
 {
@@ -111,7 +113,7 @@ closing_send(struct closing *c, daos_obj_id_t asked)
 		else if (daos_obj_id2type(c->list.v[i].oid) == DAOS_OT_ARRAY_BYTE)
 			orphans_add(t, c->list.v[i].oid, 0);
 	}
-	/* An open delegation does not expire, so it goes again with the next ones. */
+	/* An open delegation does not expire, so a request that has failed is queued again. */
 	if (rc != 0 && rc != -DER_NONEXIST && rc != -DER_NO_HDL && !t->ending) {
 		const uint32_t shard = c->shard;
 
@@ -237,7 +239,8 @@ dfs_closings_send(dfs_t *dfs, bool *ret_orphans)
 	return left;
 }
 
-/* A predecessor that has crashed leaves delegations that nobody has a record of, and orphans. */
+/* An earlier dfuse that has crashed leaves delegations that nobody has a record of. It may also
+ * leave orphans, so a sweep follows. */
 bool
 predecessors_close(dfs_t *dfs)
 {

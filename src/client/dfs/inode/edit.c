@@ -31,7 +31,7 @@ wants_body(const struct editor *r)
 	return r->body != NULL && (r->ed.e.flags & E_SMALL) != 0;
 }
 
-/* False if the mount does not remember enough. */
+/* Load the inode from the mount's memory. Returns false if the mount does not remember enough. */
 static bool
 load_known(struct editor *r)
 {
@@ -61,8 +61,9 @@ load_stored(struct editor *r)
 	return dfs->helps || file_has_users(dfs, r->inode->oid) ? ESTALE : ENOENT;
 }
 
-/* The delegations of a directory cover the inodes in it, but not one with hard links, nor an
- * orphan. Of a file that has yet to get a name, others cache only the data. */
+/* Take the file's write delegation if the edit needs it. The delegations of a directory cover the
+ * inodes in it, but not one with hard links, nor an orphan. Of a file that has yet to get a name,
+ * others cache only the data. */
 static int
 side_prepare(struct editor *r)
 {
@@ -82,7 +83,7 @@ struct replacement {
 	const struct dfs_entry *old;
 };
 
-/* ENOENT: the stored inode is another one by now. */
+/* Replace the inode in a transaction. ENOENT: the stored inode has changed. */
 static int
 replace_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
@@ -113,8 +114,8 @@ store(struct editor *r, const struct dfs_entry *old)
 	rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
 	if (r->tracked)
 		dc_receipt_track(false);
-	/* A file cannot go before its flag of chattr, so that may use the room kept for removals.
-	 */
+	/* A file cannot be removed until its flag of chattr is cleared. In a full pool, clearing it
+	 * may therefore use the space that is kept for removals. */
 	if (rc == ENOSPC && (old->flags & ~ed->e.flags & E_PROTECTED) != 0)
 		rc = tx_run_names(ed->dfs, replace_tx, &(struct replacement){ed, old},
 				  &(struct name_change){.removes = true});
@@ -142,7 +143,8 @@ attempt(struct editor *r, int (*fn)(struct edit *ed, void *arg), void *arg)
 	ed->more = (struct entry_more){.body = r->body};
 	ed->now = ctime_next(&old);
 	rc = fn(ed, arg);
-	/* Only a condition that the servers have checked can vouch for a remembered inode. */
+	/* The remembered inode may be out of date, so a refusal that rests on it is checked with
+	 * the stored one. */
 	if (rc != 0 && rc != EDIT_ARRAY && !ed->fresh)
 		rc = EDIT_AGAIN;
 	if (rc == 0)

@@ -1,10 +1,11 @@
 /*
- * See execution.h. A mount that executes a file has a second open delegation of it at its home, and
- * a writer asks the home first.
+ * Keeping other clients from writing a program that is running (execution.h). A mount that executes
+ * a file gets a second open delegation at the file's home, the group that keeps its delegations. A
+ * writer asks the home first.
  *
- * A read delegation of the file stands in for it, so a cached program starts without a request. The
- * writer recalls those, and the mount tells the home before it releases one, or else within a
- * second.
+ * While the mount holds a read delegation of the file, it need not tell the home at once, so a
+ * cached program starts without a request. A writer recalls the read delegations. The mount tells
+ * the home before it releases one, or else within a second.
  */
 #include "client/dfs/inode/execution.h"
 
@@ -25,7 +26,7 @@ execution_is_unknown_locked(const struct dfs_open *o)
 	return o->execution_nr > 0 && o->executing_ns == 0;
 }
 
-/* A failure leaves the file due, and does not keep the program from running. */
+/* After a failure the next renewal tries again. The program runs in any case. */
 void
 execution_announce(struct dfs_inode *inode)
 {
@@ -57,7 +58,8 @@ execution_announce(struct dfs_inode *inode)
 	grant_close_soon(inode->dfs, inode->oid, unused);
 }
 
-/* A brief delegation is not recalled, so it does not count. */
+/* Does the mount hold a read delegation that every writer of the file recalls? A brief delegation
+ * is not recalled, so it does not count. */
 static bool
 is_recalled_by_writers(dfs_obj_t *obj)
 {
@@ -68,7 +70,8 @@ is_recalled_by_writers(dfs_obj_t *obj)
 		dfs_obj_trust(obj, false, &trust) && !deleg_is_home(trust.by[0]));
 }
 
-/* The count comes first, so a recall either finds it or has already ended the trust. */
+/* The execution is counted before the delegation is checked. A recall therefore either finds the
+ * count, or has already ended the delegation. */
 void
 dfs_obj_execute(dfs_obj_t *obj, bool announce)
 {
@@ -120,7 +123,8 @@ edit_set_mode(struct edit *ed, mode_t mode)
 	ed->e.mode = mode;
 }
 
-/* A small file runs under the delegation of its directory, which the write would recall anyway. */
+/* Recall the delegations of a small file's directory, so that their holders report the programs
+ * that they run. The write would recall them anyway. */
 static int
 directory_recall(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -153,7 +157,8 @@ executors_ask(dfs_obj_t *obj, uint32_t tag, char *ret_machines)
 	return (call.flags & DELEG_OPENED) != 0 ? ETXTBSY : 0;
 }
 
-/* The libraries create a file before they open it, and many programs ask for mode 0777. */
+/* An empty small file cannot be running. That saves many requests, because the interception
+ * libraries create a file before they open it, and many programs ask for mode 0777. */
 static bool
 is_empty(const struct dfs_entry *e)
 {

@@ -1,4 +1,8 @@
-/* See guard.h. */
+/*
+ * What readers and writers do so that a migration of their file loses nothing (guard.h). They read
+ * the inode again when their copy may name the old array, and a writer cancels a migration that is
+ * under way. ../migrate/README.md has the protocol.
+ */
 #include "client/dfs/inode/guard.h"
 
 #include <stdlib.h>
@@ -22,6 +26,7 @@ arrays_close(struct dfs_open *o)
 
 /* --- how old the mount's knowledge is --- */
 
+/* Was the inode last read before this time, so that the file may have got another array since? */
 static bool
 is_read_before_locked(const struct dfs_inode *inode, uint64_t ns)
 {
@@ -117,7 +122,7 @@ cancel_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
-/* A punch needs no room. */
+/* Clear E_MIGRATING. In a full pool, punch the migration's ticket instead, which needs no space. */
 int
 migration_cancel(dfs_t *dfs, struct dfs_inode *inode)
 {

@@ -1,10 +1,11 @@
 /*
- * Cutting a file at the first buffer that its dead delayer has not stored.
+ * Truncating a file at its first hole, after the mount that delayed its writes has died. That mount
+ * stored several buffers at once, so each hole is a lost one (../behind/README.md).
  *
- * The chunks go from the end, in transactions that also read the inode. A client that stalls here
- * thus removes nothing after another one has cleared the flag, and one that dies leaves the hole
- * for the next. A read-only mount or a snapshot cannot cut, so it ends the file at the hole for
- * each call.
+ * The chunks are removed from the end, in transactions that also read the inode. A client that
+ * stalls here thus removes nothing after another one has cleared the flag, and one that dies leaves
+ * the hole for the next. A read-only mount or a snapshot cannot cut, so it ends the file at the
+ * hole for each call.
  */
 #include "client/dfs/inode/holes.h"
 
@@ -26,10 +27,10 @@ struct cut {
 	daos_size_t chunk_bytes;
 	daos_size_t size;
 	daos_off_t keep; /* the size after the next step */
-	bool is_over;    /* the file is no longer the delayer's */
+	bool is_over;    /* another client has ended the delay */
 };
 
-/* A mount with the log stores its buffers in order. */
+/* A mount with the log stores its buffers in order, so a crash leaves no hole. */
 uint32_t
 delay_dense_flag(dfs_t *dfs)
 {
@@ -43,7 +44,8 @@ may_have_holes(const struct dfs_entry *e, uint64_t delayer)
 	       e->delayer == delayer;
 }
 
-/* Move *off, which begins a chunk, over the bytes that follow it in that chunk without a gap. */
+/* Advance *off, which is the start of a chunk, to the first hole in that chunk or to the end of its
+ * data. */
 static int
 chunk_pass(const struct cut *c, daos_off_t *off)
 {
@@ -160,7 +162,8 @@ step_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc;
 }
 
-/* The fence has the servers decide the last updates of the delayer. */
+/* Get the array's size. dc_array_fence() first makes the servers decide the dead mount's last
+ * updates. */
 static int
 size_find(dfs_t *dfs, struct cut *c)
 {

@@ -1,10 +1,10 @@
 /*
  * Keeping the open delegations of all files of a mount.
  *
- * An open delegation does not expire, but a target can lose its table. A file is *due* until it has
- * a delegation of its own, and is renewed by itself for that long. It is then *counted* at its
- * targets, and one request to each tells whether they still have all. After a loss, the files of
- * that target are due again.
+ * An open delegation keeps other clients from freeing a file. It does not expire, but a target can
+ * lose its table of delegations, as in a restart. A file is *due* until it has a delegation of its
+ * own, and is renewed by itself for that long. It is then *counted* at its targets, and one request
+ * to each tells whether they still have all. After a loss, the files of that target are due again.
  */
 #include "client/dfs/inode/keep.h"
 
@@ -22,9 +22,9 @@ enum { AT_ONCE = 16 };
 
 struct batch {
 	dfs_t *dfs;
-	void (*fn)(struct batch *b,
-		   struct dfs_inode *inode); /* after execution_announce(), or NULL */
-	struct dfs_inode **inodes;           /* it is a user of each */
+	/* Called for each file after execution_announce(). May be NULL. */
+	void (*fn)(struct batch *b, struct dfs_inode *inode);
+	struct dfs_inode **inodes; /* the batch counts as a user of each file */
 	size_t nr, next, capacity;
 	uint64_t renewed_ns; /* the result of dfs_opens_renew() */
 };
@@ -100,7 +100,8 @@ struct announcing {
 	void *arg;
 };
 
-/* A delayed rename leaves the file's open delegation at the former name. */
+/* Must the file get its own open delegation before these read delegations end? A delayed rename
+ * leaves its open delegation at the former name. */
 static bool
 lacks_open_locked(const struct dfs_open *o, const struct announcing *a)
 {
@@ -230,6 +231,7 @@ count_locked(struct dfs_open *o)
 	return true;
 }
 
+/* Make a file due again if one of its targets has lost its delegations. */
 static void
 lost_note_locked(struct dfs_open *o)
 {
@@ -309,7 +311,9 @@ targets_tidy(dfs_t *dfs)
 
 /* --- files that are due --- */
 
-/* Only a renewal of the file itself lets the delegations of a predecessor end. */
+/* Count a due file at its targets if it has its delegations, and otherwise add it to the batch when
+ * its renewal is due. A file that was taken over from an earlier dfuse is renewed by itself first,
+ * because only then may that process's delegations end. */
 static void
 due_file_sort_locked(struct dfs_open *o, void *arg)
 {
@@ -326,8 +330,9 @@ due_file_sort_locked(struct dfs_open *o, void *arg)
 		b->renewed_ns = min(b->renewed_ns, o->asked_ns);
 }
 
-/* A read delegation may answer the renewal, but it would need a WAIT for as long as the file is
- * open. A file that was freed needs nothing more. */
+/* Renew one file. A read delegation may answer the renewal, but the mount would have to keep
+ * renewing that for as long as the file is open, so the file gets an open delegation too. A file
+ * that was freed needs nothing more. */
 static void
 due_file_renew(struct batch *b, struct dfs_inode *inode)
 {

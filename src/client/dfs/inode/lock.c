@@ -52,13 +52,14 @@ struct locking {
 	dfs_obj_t *obj;
 	struct dfs_locks own;
 	const struct dfs_range_lock *wanted;
-	bool takes;                  /* else it only asks, and fences nobody */
-	struct lock_record *records; /* those of other holders */
+	bool takes; /* it wants the lock; otherwise it only tests, and fences nobody */
+	struct lock_record *records; /* the locks of other holders */
 	uint32_t record_nr;
 	struct dfs_range_lock other; /* the lock that is in the way */
 };
 
-/* mount NULL: those of all mounts. */
+/* Remove the records of a session from l->records: those of one mount, or of all if mount is
+ * NULL. */
 static void
 records_drop(struct locking *l, uint64_t client, const uint64_t *mount)
 {
@@ -71,7 +72,8 @@ records_drop(struct locking *l, uint64_t client, const uint64_t *mount)
 	l->record_nr = kept;
 }
 
-/* EAGAIN: the holder is alive. */
+/* Drop the locks of a holder whose session is silent, after fencing that session if the caller
+ * takes a lock. Returns EAGAIN if the holder is alive. */
 static int
 holder_remove(dfs_t *dfs, struct locking *l, uint64_t client)
 {
@@ -88,8 +90,9 @@ holder_remove(dfs_t *dfs, struct locking *l, uint64_t client)
 	return rc == EBUSY ? EAGAIN : rc;
 }
 
-/* Take over the stored value, and keep the locks of others, among whom are this mount's former
- * sessions. EAGAIN: a live one holds a lock that conflicts with l->wanted. */
+/* Take over the stored value of the locks, and keep those of other holders, who include this
+ * mount's former sessions. Returns EAGAIN if a live holder has a lock that conflicts with
+ * l->wanted. */
 static int
 others_check(dfs_t *dfs, struct locking *l, const struct value *v)
 {
@@ -111,7 +114,8 @@ others_check(dfs_t *dfs, struct locking *l, const struct value *v)
 	return rc;
 }
 
-/* With a value, the change is never delayed. */
+/* Set E_LOCKS in a file's entry. The edit also writes the value of the locks, and an edit with a
+ * value is never delayed. */
 static int
 flag_fn(struct edit *ed, void *arg)
 {
@@ -136,7 +140,8 @@ lock_send(struct slot s, void *arg)
 	return dc_obj_lock(s.oh, s.key, a->req, a->rep);
 }
 
-/* Find the file's entry and flag it. For a reader the target sets the flag. */
+/* Find the file's entry, and set E_LOCKS in it. A read-only mount cannot do that, so the target
+ * sets the flag for it. */
 static int
 entry_prepare(dfs_obj_t *obj)
 {

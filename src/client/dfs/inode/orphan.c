@@ -9,11 +9,13 @@
  * A rollback may give the file its name back meanwhile. It removes the inode from the orphan
  * object, ends all sessions, and only then restores the array. A mount therefore punches under a
  * session that it already had when it last saw the orphan. Without its agent it gets no session,
- * and punches in a transaction that reads the orphan. A program without a timer punches before its
- * call returns, because its jobs stand still until its next call.
+ * and punches in a transaction that reads the orphan. A mount "has a timer" if it runs background
+ * jobs all the time, as that of dfuse does. A program without one punches before its call returns,
+ * because its jobs stand still until its next call.
  *
- * A mount with a timer frees small orphans in batches. One request asks a home about their users,
- * and one transaction removes all their inodes from an orphan object.
+ * A mount with a timer frees small orphans in batches. One request asks the group that keeps their
+ * delegations whether they are open, and one transaction removes all their inodes from an orphan
+ * object.
  */
 #include "client/dfs/inode/orphan.h"
 
@@ -35,21 +37,21 @@ enum { REMEMBERED_MAX = 65536 }; /* further orphans are left to a sweep */
 
 enum { BATCH_NR = 64, GATHER_MS = 250, GATHER_STEP_MS = 25 };
 
-/* It may outlive its mount. */
+/* The state of freeing one orphan. It may outlive its mount. */
 struct freeing {
 	daos_handle_t coh;
 	daos_obj_id_t oid, super;
 	struct dfs_inode *inode;      /* counted; NULL: the mount's own users do not matter */
 	struct dfs_entry e;           /* its inode, once that is known */
-	daos_obj_id_t home;           /* the object that has its inode; nil: none */
+	daos_obj_id_t home;           /* the orphan object that has its inode; nil: none */
 	daos_obj_id_t side;           /* nil: it has no side object */
-	struct dc_deleg_call at_home; /* the FREE */
-	uint64_t session;             /* one that began before the orphan was last seen, or 0 */
-	daos_handle_t th;             /* in place of a session */
-	bool deferred;                /* the call that removed the file has returned */
-	bool ask;                     /* whether it has users */
-	bool read;                    /* its inode first: it may be fresh, or freed already */
-	bool delayed;                 /* its inode may not be stored yet */
+	struct dc_deleg_call at_home; /* the FREE request, which asks whether the file is open */
+	uint64_t session; /* a session that began before the orphan was last seen, or 0 */
+	daos_handle_t th; /* the transaction, if there is no session */
+	bool deferred;    /* the call that removed the file has returned */
+	bool ask;         /* ask the servers whether it has users */
+	bool read;        /* read its inode first: it may have to stay, or be freed already */
+	bool delayed;     /* its inode may not be stored yet */
 };
 
 struct orphan {
@@ -63,7 +65,7 @@ struct orphan {
 
 /* --- freeing one --- */
 
-/* key NULL: the whole object. */
+/* Punch a dkey, or with key NULL the whole object. */
 static int
 punch(daos_handle_t coh, daos_handle_t th, daos_obj_id_t oid, const char *key)
 {
@@ -92,7 +94,8 @@ punch(daos_handle_t coh, daos_handle_t th, daos_obj_id_t oid, const char *key)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* Does a migration still keep this array for readers? The ctime is by another node's clock. */
+/* Is the orphan "fresh": an old array that a migration still keeps for its readers? The ctime is by
+ * another node's clock. */
 static bool
 orphan_is_fresh(const struct dfs_entry *e)
 {
@@ -112,7 +115,8 @@ place_unused(const struct freeing *f, struct dc_deleg_call call)
 	return rc == 0 && (call.flags & DELEG_OPENED) != 0 ? EBUSY : daos_der2errno(rc);
 }
 
-/* EBUSY: the file has users. A holder moves from the entry to the home, so that is asked last. */
+/* Return EBUSY if another mount has the file open. `opened` names the entry that the file has left.
+ * A holder moves its delegation from there to the home, so the home is asked last. */
 static int
 unused(const struct freeing *f, const struct value *opened)
 {
@@ -134,7 +138,8 @@ unused(const struct freeing *f, const struct value *opened)
 	return rc == 0 ? place_unused(f, f->at_home) : rc;
 }
 
-/* ENOENT: the file is no orphan; EBUSY: it is fresh, or open in this mount. */
+/* Read the orphan's inode into f->e. ENOENT: the file is no orphan. EBUSY: it is fresh, or open in
+ * this mount. */
 static int
 inode_check(struct freeing *f, struct entry_more *more)
 {
@@ -151,8 +156,9 @@ inode_check(struct freeing *f, struct entry_more *more)
 	return orphan_is_fresh(&f->e) || (f->inode != NULL && !opens_exclude(f->inode)) ? EBUSY : 0;
 }
 
-/* An unnamed file may have got a name, and been closed, since its inode was read. A full pool
- * refuses the update, and the link too. ENOENT: it is no orphan. */
+/* Clear E_LINKABLE, so that an O_TMPFILE file can no longer get a name. It may have got one, and
+ * been closed, since its inode was read. A full pool refuses the update, and the link too. ENOENT:
+ * it is no orphan. */
 static int
 link_forbid(struct freeing *f)
 {
@@ -174,7 +180,8 @@ link_forbid(struct freeing *f)
 	return no_room(rc) ? inode_check(f, NULL) : rc;
 }
 
-/* ENOENT: the file is no orphan. */
+/* Check that nobody uses the orphan, and that nobody can any more. EBUSY: it is in use. ENOENT: the
+ * file is no orphan. */
 static int
 may_free(struct freeing *f)
 {
@@ -193,8 +200,9 @@ may_free(struct freeing *f)
 	return rc == 0 || rc == ENOENT ? inode_check(f, NULL) : rc;
 }
 
-/* An older copy of the orphan may have missed the exchange that gave its array to the file. If the
- * file does not have it, the checker finds it. */
+/* Punch the new array of a migration that was given up. After a loss of data, an older copy of the
+ * orphan may have missed the exchange that gave its array to the file. The array then stays, and
+ * the checker finds it if no file has it. */
 static int
 staged_punch(const struct freeing *f)
 {
@@ -240,7 +248,8 @@ punch_in_tx(struct freeing *f)
 	return rc;
 }
 
-/* A rollback may have ended the former session. ENOENT: the file is no orphan. */
+/* Punch the orphan's objects in a way that a rollback stops. A rollback may have ended the former
+ * session, so with a new one it checks the inode again. ENOENT: the file is no orphan. */
 static int
 punch_guarded(struct freeing *f)
 {
@@ -257,7 +266,8 @@ punch_guarded(struct freeing *f)
 					      : objects_punch(f));
 }
 
-/* *ret_left: only the inode is left to remove. */
+/* Free the orphan's data if it is unused. *ret_left tells whether its inode remains to be
+ * removed. */
 static int
 data_free(struct freeing *f, bool *ret_left)
 {
@@ -517,7 +527,8 @@ asks_only_home(const struct freeing *f, daos_obj_id_t home)
 	return f->ask && !f->read && same_oid(f->at_home.oid, home);
 }
 
-/* An orphan that was never open at its entry can then join the request to its home. */
+/* Read the inodes of the batch. An orphan that was never open at its entry can then join the one
+ * request to its home. */
 static int
 read_worker(void *arg, uint32_t worker)
 {
@@ -573,8 +584,9 @@ data_worker(void *arg, uint32_t worker)
 	return 0;
 }
 
-/* The inodes of the batch with these indexes are in one object. A pool that is full of orphans may
- * have room only for single punches, and gets more only through those. */
+/* Remove the inodes with these indexes, which are in one object, in one transaction. After a
+ * failure the caller punches them one by one: a pool that is full of orphans may have room only for
+ * single punches. */
 static int
 inodes_remove(const struct batch *b, const uint32_t *idx, uint32_t nr)
 {
@@ -683,7 +695,8 @@ gather(const struct orphans *t)
 	}
 }
 
-/* The first file is freed at once, and those that follow it closely gather. */
+/* Free the queued orphans. The first is freed at once, and those that follow it closely are
+ * collected into batches. */
 static int
 gathering_job(void *arg)
 {
@@ -701,7 +714,8 @@ gathering_job(void *arg)
 	return 0;
 }
 
-/* A program may need the room of any other file at once. */
+/* Only a small file may wait for a batch, because a program may need the space of any other at
+ * once. */
 static bool
 is_known_small(dfs_t *dfs, daos_obj_id_t oid)
 {

@@ -1,5 +1,8 @@
-/* A client that meets a file whose changes another mount delays. ../behind/README.md has the
- * protocol. */
+/*
+ * What a client does when it meets a file with E_DELAYED, whose changes another mount (the delayer)
+ * has not stored yet. It recalls the delay and waits. If the delayer is dead, the client has its
+ * session fenced and takes the file over. ../behind/README.md has the protocol.
+ */
 #include "client/dfs/delayed/state.h"
 
 #include "base/time_units.h"
@@ -11,11 +14,12 @@ enum {
 	WAIT_MAX_NS = 50000000,
 	ALIVE_CHECK_MS = 500,
 	NOTICE_MS = 1200,    /* a mount that delays writes notices another client within this */
-	UNCLAIMED_MS = 7000, /* and it gives a sign well before this */
-	OUTAGE_MS = DELEG_LEASE_MS * 3 / 2, /* a recall alone holds no round up for so long */
+	UNCLAIMED_MS = 7000, /* and it signals its progress well before this */
+	/* A round that takes longer shows an outage of the servers. A recall alone never does. */
+	OUTAGE_MS = DELEG_LEASE_MS * 3 / 2,
 };
 
-/* No file has this home, because the numbers of theirs are smaller. */
+/* A delay has a home of its own. Its id has bit 31 set, which the home of no file has. */
 struct dc_deleg_call
 delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op)
 {
@@ -26,7 +30,8 @@ delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op)
 	return call;
 }
 
-/* *ret_busy: the mount has given a sign that it is storing the changes. */
+/* Recall the delay. *ret_busy tells whether the delayer has signalled that it is storing the
+ * changes. */
 static int
 delay_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_busy)
 {
@@ -50,11 +55,12 @@ delay_break_fn(struct edit *ed, void *arg)
 struct waiting {
 	uint64_t pause_ns, began_ns, checked_ns, claimed_ns, judged_ns;
 	uint8_t *body;
-	bool busy; /* the mount has given a sign */
+	bool busy; /* the delayer has signalled its progress at least once */
 };
 
-/* A read-only mount cannot clear the flag, so it remembers whom it has waited for. A delayer that
- * returns ends the delays from before its absence, but it may begin new ones. */
+/* Has this mount already waited in vain for the file's delayer? A read-only mount cannot clear the
+ * flag, so it remembers that. A delayer that returns ends the delays from before its absence, but
+ * it may begin new ones. */
 static bool
 was_awaited(const dfs_t *dfs, const struct dfs_entry *e)
 {
@@ -81,9 +87,9 @@ awaited_note(dfs_t *dfs, const struct dfs_entry *e, const struct waiting *w)
 }
 
 /*
- * Take the file from a mount that is dead, or gives no sign of it. EBUSY: wait for it instead. A
- * mount without an agent may still store its writes, so it gets the time to notice this one, unless
- * the recall has waited for it. A mount that cannot write takes nothing, and only stops waiting.
+ * Take the file from a delayer that is dead, or signals no progress. EBUSY: wait for it instead. A
+ * mount without an agent may still store its writes, so it gets the time to notice this client,
+ * unless the recall has waited for it. A read-only mount takes nothing, and only stops waiting.
  */
 static int
 delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, const struct dfs_entry *e)
@@ -119,7 +125,7 @@ delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, const struct
 	return rc;
 }
 
-/* One round. EBUSY: another is needed. */
+/* Recall the delay once, and read the inode again. EBUSY: the caller has to repeat that. */
 static int
 delay_wait(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, struct dfs_entry *e)
 {
@@ -134,7 +140,7 @@ delay_wait(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, struct dfs_en
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, &more, e, NULL);
 	if (rc != 0 || (e->flags & E_DELAYED) == 0)
 		return rc;
-	/* The mount could give no sign while the servers were away. */
+	/* The delayer could not signal its progress while the servers were away. */
 	if (mono_ns() - w->judged_ns > OUTAGE_MS * MS_NS)
 		w->claimed_ns = mono_ns();
 	w->judged_ns = mono_ns();
@@ -180,8 +186,8 @@ file_opened(dfs_t *dfs, struct dfs_inode *inode)
 	return rc == 0 ? file_register(dfs, inode) : rc;
 }
 
-/* A file gets E_DELAYED only while no other client has it open. One that has not must read the
- * inode first. */
+/* A file gets E_DELAYED only while no other client has it open. A client that does not have it open
+ * may have an old copy of the inode, so it reads that first. */
 int
 file_recall(dfs_t *dfs, struct dfs_inode *inode)
 {

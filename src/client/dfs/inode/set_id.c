@@ -24,6 +24,7 @@ others_may_have_open(dfs_t *dfs, struct dfs_inode *inode)
 	return rc != 0 || (call.flags & DELEG_OPENED) != 0;
 }
 
+/* May a writer that does not know the bit still hold a write delegation? */
 static bool
 others_may_write(dfs_t *dfs, const struct dfs_inode *inode)
 {

@@ -1,8 +1,9 @@
 /*
- * A write clears the set-user-id and set-group-id bits, but a write to an array does not pass the
- * inode. A writer therefore trusts the mode that it has read for a lease, and looks at it before
- * and after each write. A client that sets one of the bits tells the file's home, which makes new
- * writers read the inode. It then waits only for the write delegations that others have already.
+ * A write has to clear the set-user-id and set-group-id bits, but a write to an array does not read
+ * the inode. A writer therefore trusts the mode that it has read for the length of a lease, and
+ * checks it before and after each write. A client that sets one of the bits tells the file's home,
+ * the group that keeps its delegations. The home makes new writers read the inode, so the client
+ * waits only for the write delegations that others have already.
  */
 #ifndef CLIENT_DFS_INODE_SET_ID_H
 #define CLIENT_DFS_INODE_SET_ID_H

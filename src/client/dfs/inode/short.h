@@ -1,6 +1,7 @@
 /*
- * A file with a short array needs no orphan if nobody has it open. The transaction that removes its
- * name also punches the array, and the servers free that when they commit.
+ * A file that loses its last name usually becomes an orphan, which is freed later. That is not
+ * needed if its array is short (one chunk of at most 1 MiB) and nobody has it open. The transaction
+ * that removes the name then also punches the array, and the servers free that when they commit.
  */
 #ifndef CLIENT_DFS_INODE_SHORT_H
 #define CLIENT_DFS_INODE_SHORT_H

@@ -3,7 +3,8 @@
  *
  * A sweep lists the orphan objects, of which a large pool has a thousand. Mounts therefore share
  * sweeps: the superblock has the time at which the last one began, and the mount that replaces this
- * time makes the next. A program without a timer sweeps only a few objects, chosen at random.
+ * time makes the next. A program without background jobs sweeps only a few objects, chosen at
+ * random.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -25,12 +26,14 @@ enum {
 #define SWEEP_DKEY "sweep"
 #define SWEEP_AKEY "t"
 
+/* Which orphans a sweep frees: unused ones older than YOUNG_MS, all unused ones, or even those that
+ * are open. */
 enum reach { OLD_ONES, UNUSED_ONES, ALL };
 
 struct sweep {
 	dfs_t *dfs;
 	enum reach reach;
-	uint32_t next_idx, left_nr; /* of the objects */
+	uint32_t next_idx, left_nr; /* the next orphan object, and how many are left */
 	int rc;
 };
 
@@ -56,8 +59,9 @@ age_ms(uint64_t wall_ns)
 	return (uint64_t)llabs((int64_t)(dc_clock_ns(true) - wall_ns)) / MS_NS;
 }
 
-/* An older copy may have missed the rollback that gave the file its name back. If the file has no
- * name, the checker finds its array. A staged orphan also has a ticket, so orphan.c handles it. */
+/* Free one orphan. After a loss of data, an older copy may have missed the rollback that gave the
+ * file its name back, so only its inode is removed. If the file has no name, the checker finds its
+ * array. The staged orphan of a migration also has a ticket, so orphan.c handles it. */
 static int
 orphan_sweep(const struct page *p, const struct dfs_entry *e)
 {
@@ -178,7 +182,8 @@ dfs_sweep(dfs_t *dfs, bool *ret_waiting)
 
 /* --- shared sweeps --- */
 
-/* 0: this mount sweeps; EALREADY: another has begun to; EAGAIN: it is too early. */
+/* Try to claim the next shared sweep. 0: this mount sweeps. EALREADY: another has begun to. EAGAIN:
+ * it is too early. */
 static int
 turn_take(dfs_t *dfs)
 {

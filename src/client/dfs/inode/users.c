@@ -1,5 +1,7 @@
-/* Open files: counting their users, and keeping them from being freed, which opens.c does with a
- * delegation. */
+/*
+ * Open files. This file counts the objects and running calls that use a file. The users among them
+ * keep it from being freed, for which opens.c gets a delegation.
+ */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -132,7 +134,8 @@ file_has_users(dfs_t *dfs, daos_obj_id_t oid)
 	return used;
 }
 
-/* Another thread may have been faster, or have learned of another array. */
+/* Open the file's array. The handle is dropped if another thread has been faster, or has learned
+ * that the file has another array. */
 static int
 array_open(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -167,7 +170,8 @@ file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 	return rc;
 }
 
-/* The data may be within reach while the directory is not, so other errors do not count. */
+/* Only ENOENT counts as an error, because the data may be within reach while the directory is
+ * not. */
 int
 file_confirm(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -176,7 +180,8 @@ file_confirm(dfs_t *dfs, struct dfs_inode *inode)
 	return inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL) == ENOENT ? ESTALE : 0;
 }
 
-/* Another process is the file's user, so no renewal would notice here that the file is gone. */
+/* Check from time to time that the file still exists. Another process has it open, so this one
+ * sends no renewal that would notice when it is gone. */
 static int
 unregistered_confirm(dfs_t *dfs, struct dfs_inode *inode, uint64_t now_ns)
 {

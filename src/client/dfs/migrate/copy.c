@@ -32,7 +32,7 @@ end_of(daos_range_t rg)
 	return rg.rg_idx + rg.rg_len;
 }
 
-/* An empty one is left out. */
+/* Add the range [from, to), unless it is empty. */
 static int
 range_add(struct ranges *r, uint64_t from, uint64_t to)
 {
@@ -130,7 +130,8 @@ extents_add(const struct copier *c, uint64_t idx, daos_range_t window, struct ra
 	return rc == ENOENT ? 0 : rc;
 }
 
-/* It also skips the hole that follows in a long chunk. */
+/* List the extents of data in the window. If a hole follows the window in a long chunk, c->next_off
+ * skips it. */
 static int
 extents_list(struct copier *c, daos_range_t window, struct ranges *r)
 {
@@ -147,7 +148,7 @@ extents_list(struct copier *c, daos_range_t window, struct ranges *r)
 	return rc;
 }
 
-/* False: there is no further one. */
+/* Take the next window that may hold data. Returns false if none is left. */
 static bool
 window_take(struct copier *c, daos_range_t *ret_window)
 {
@@ -166,7 +167,7 @@ window_take(struct copier *c, daos_range_t *ret_window)
 
 /* --- copying --- */
 
-/* from may be NULL if buf has the bytes already. */
+/* Copy the extents from the array `from`, which may be NULL if buf has the bytes already. */
 static int
 extents_copy(struct copier *c, const daos_handle_t *from, const struct ranges *r, uint8_t *buf)
 {

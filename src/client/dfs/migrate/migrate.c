@@ -20,18 +20,20 @@ enum {
 	LANES = 8,
 	BATCH_NR = 128,
 	PAUSE_MS = 100,
-	RECLAIM_MS = 3000, /* until the targets and the quotas have the room of a freed array */
+	/* How long until the targets and the quotas get the space of a freed array back. */
+	RECLAIM_MS = 3000,
 	BUSY_PAUSE_MS = 1500,
 	AGENT_WAIT_MS = 30000,
 	BUSY_MS = DELEG_WRITE_MS + 500,
 	FREEING_MS = DELEG_REOPEN_MS + 5000, /* after that an old array is left to a sweep */
 };
 
-/* A file, or with t.inode NULL an orphan that is to be freed. */
+/* A file to migrate or, if t.inode is NULL, an orphan that is to be freed. */
 struct task {
 	struct list link;
 	struct transfer t;
-	uint64_t due_ns, last_ns; /* of the next attempt, and of the last one */
+	/* When the next attempt is due, and after when no more are made. */
+	uint64_t due_ns, last_ns;
 	uint32_t path_failures;
 	bool copied;
 	char path[];
@@ -41,6 +43,8 @@ struct migrator {
 	dfs_t *dfs;
 	struct dfs_migration *m;
 	uint64_t session;
+	/* The tasks that wait: for their first attempt, for their commit, for their users to close
+	 * the file, for free space, and for the freeing of an old array. */
 	struct list ready, copied, busy, roomless, orphans;
 	struct shortage shortage;
 	struct reserve reserve;
@@ -63,7 +67,8 @@ file_end(struct migrator *g, struct task *k, int rc)
 	free(k);
 }
 
-/* Without memory the orphan is left to a sweep. */
+/* Free the transfer's orphan now, or queue it for later. If memory runs out, it is left to a
+ * sweep. */
 static void
 orphan_queue(struct migrator *g, struct transfer *t)
 {
@@ -153,7 +158,8 @@ due_take(struct list *tasks)
 	return first_take(tasks, mono_ns());
 }
 
-/* After an error only the copies are left to abandon. */
+/* Take the next file whose step is due. After an error, only the files that are already copied are
+ * taken, so that they are abandoned. */
 static struct task *
 file_take(struct migrator *g)
 {
@@ -167,12 +173,15 @@ file_take(struct migrator *g)
 	return k != NULL ? k : due_take(&g->busy);
 }
 
+/* Does the migration hold space that it will give back, in copies that are not committed or in old
+ * arrays? */
 static bool
 holds_room(const struct migrator *g)
 {
 	return !list_empty(&g->copied) || !list_empty(&g->orphans);
 }
 
+/* Has the pool got back all the space that the migration has held? */
 static bool
 has_all_room(const struct migrator *g)
 {
@@ -198,7 +207,8 @@ lane_run(void *arg, uint32_t lane)
 	return 0;
 }
 
-/* One after the other. Only one that fails while no other has two arrays has failed for good. */
+/* Try the files again that have found no space, one after the other. A file has failed for good
+ * only if it fails while no other file has two arrays. */
 static void
 roomless_run(struct migrator *g)
 {
@@ -249,7 +259,8 @@ work(struct migrator *g)
 	return g->rc;
 }
 
-/* A new leader of the service confirms no session before it has heard from the node's agent. */
+/* Get a session, and wait for it if necessary. A new leader of the service confirms no session
+ * before it has heard from the node's agent. */
 static int
 session_await(dfs_t *dfs, uint64_t *ret_session)
 {

@@ -1,10 +1,13 @@
-/* Giving files another layout, for `daos filesystem migrate`. Results are errno values. */
+/*
+ * Migrating files to another object class or chunk size, for `daos filesystem migrate` (README.md).
+ * Results are errno values.
+ */
 #ifndef CLIENT_DFS_MIGRATE_H
 #define CLIENT_DFS_MIGRATE_H
 
 #include "client/dfs/find/find.h"
 
-/* What has become of one file. After any error it is as it was. */
+/* The outcome for one file. After any error the file is unchanged. */
 struct dfs_migrated {
 	const char *path;
 	/*
@@ -15,12 +18,14 @@ struct dfs_migrated {
 	int rc;
 	daos_oclass_id_t oclass;
 	daos_size_t chunk_bytes;
+	/* The size of its data, and the space that it took and takes with replicas or parity. */
 	uint64_t bytes, old_raw_bytes, raw_bytes;
 	bool unprotected; /* a directory on its path tolerates fewer failures than oclass */
 };
 
 struct dfs_migration {
-	daos_oclass_id_t oclass; /* 0: each file's own, with today's width */
+	/* 0: each file's own, with as many groups as the pool now allows. */
+	daos_oclass_id_t oclass;
 	daos_size_t chunk_bytes; /* 0: each file's own, if that fits */
 	void (*done)(struct dfs_migration *m, const struct dfs_migrated *file);
 	/* Called often. False ends the migration with ECANCELED. */
@@ -33,7 +38,8 @@ struct dfs_migration {
 /* Prepare a migration. The mount must have no open file. EINVAL: the container does not allow the
  * class. */
 int dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m);
-/* Migrate a regular file, now or later. An error concerns all files, so the caller should end. */
+/* Migrate a regular file, now or later. m->done() gets its outcome. An error here concerns all
+ * files, so the caller should end. */
 int dfs_migration_add(struct dfs_migration *m, const struct dfs_found *file);
 /* Finish all files, and free their old data. ESTALE: a rollback or an eviction has interfered.
  * ENOSPC: the migration has stopped, so as not to fill the pool. */

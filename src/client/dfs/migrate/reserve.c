@@ -1,6 +1,6 @@
 /*
- * A migration leaves a tenth of the pool free. Only a copy whose room comes back may use more, so
- * that a nearly full pool can still be migrated to a cheaper class.
+ * A migration leaves a tenth of the pool free. Only a copy that frees as much space afterwards may
+ * use more, so that a nearly full pool can still be migrated to a cheaper class.
  */
 #include "client/dfs/migrate/reserve.h"
 
@@ -44,7 +44,8 @@ reserve_allows(const struct reserve *r, const struct dfs_migrated *file, bool al
 
 	if (r->space.bytes == 0 || file->raw_bytes == 0)
 		return true;
-	/* No target gets room back, so the fullest one counts. */
+	/* Snapshots keep the old arrays, so no target gets space back, and the fullest one
+	 * counts. */
 	if (r->has_snapshots)
 		return need_bytes + reserve_bytes <= r->space.available_bytes;
 	if (file->raw_bytes > file->old_raw_bytes &&

@@ -18,7 +18,9 @@ enum { UNKNOWN_PAUSE_MS = 500, UNKNOWN_MAX_MS = 2 * DELEG_REOPEN_MS };
 
 /* --- the new layout --- */
 
-/* A file that got the container's automatic class from an earlier release lacks the X marker. */
+/* The class that was asked for when the file was made. A file that got the container's automatic
+ * class from an earlier release lacks the X, which means all targets, so it gets today's automatic
+ * class. */
 static daos_oclass_id_t
 class_asked(const dfs_t *dfs, const struct dfs_entry *e)
 {
@@ -58,7 +60,7 @@ transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry 
 	    (new_class || ((dfs->automatic & AUTO_CHUNK) != 0 && chunk == dfs->attr.da_chunk_size)))
 		p->chunk_bytes = chunk_fit(dfs, p->oclass, chunk);
 	same = daos_obj_id2class(array) == daos_obj_id2class(today) && p->chunk_bytes == chunk;
-	/* The width of a file in its entry is not worth a record. */
+	/* A small file is not migrated only to record another number of groups in its entry. */
 	if ((e->flags & E_SMALL) != 0 ? same || (!new_class && m->chunk_bytes == 0)
 				      : same && !oid_lacks_mark(dfs, array))
 		return EALREADY;
@@ -67,6 +69,8 @@ transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry 
 
 /* --- who uses the file --- */
 
+/* Ask a target whether somebody uses the file. Returns EBUSY if so, and EAGAIN if the target does
+ * not know yet. */
 static int
 users_ask(dfs_t *dfs, struct dc_deleg_call call)
 {
@@ -79,7 +83,8 @@ users_ask(dfs_t *dfs, struct dc_deleg_call call)
 	return rc == 0 && (call.flags & DELEG_OPENED) != 0 ? EBUSY : daos_der2errno(rc);
 }
 
-/* An open delegation moves from an entry to the home, so that is asked last. */
+/* Ask all targets that can know of an open of the file. An open delegation moves from an entry to
+ * the file's home, so the home is asked last. */
 static int
 opens_ask(struct transfer *t)
 {
@@ -109,7 +114,8 @@ opens_ask(struct transfer *t)
 	return rc == 0 ? users_ask(t->dfs, home_call(t->dfs, e.oid, DELEG_FREE)) : rc;
 }
 
-/* After a new pool map, the targets first wait for the mounts to tell them again. */
+/* Check that nobody has the file open, and wait while the targets do not know. After a new pool
+ * map, they first wait for the mounts to tell them again. */
 static int
 unopened_await(struct transfer *t)
 {
@@ -126,7 +132,8 @@ unopened_await(struct transfer *t)
 	return rc;
 }
 
-/* As for a new set-id bit, the home has all later writers read the inode. */
+/* Ask the file's home whether somebody writes. As for a new set-id bit, the home then makes all
+ * later writers read the inode. */
 static int
 writers_ask(struct transfer *t)
 {
@@ -188,7 +195,8 @@ transfer_tick(struct transfer *t)
 	return rc;
 }
 
-/* key NULL: the orphan with this id; else that key of its side object. */
+/* Write an entry: that of the orphan with this id if `key` is NULL, and otherwise that key of the
+ * id's side object. */
 static int
 record_write(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid, const char *key,
 	     const struct dfs_entry *e)
@@ -236,7 +244,8 @@ begin_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc == 0 ? record_write(dfs, th, t->stage.e.oid, NULL, &t->stage.e) : rc;
 }
 
-/* The orphan and the ticket name the file where another inode names its array. */
+/* Mark the file as migrating, and write its orphan and its ticket. These two hold the file's id in
+ * the field in which other inodes hold that of their array. */
 static int
 begin(struct transfer *t)
 {
@@ -292,7 +301,8 @@ room_check(const struct transfer *t)
 	return reserve_allows(t->reserve, &t->result, t->alone) ? 0 : ENOSPC;
 }
 
-/* st_blocks counts whole chunks, so a sparse file may fit although it seems too large. */
+/* Copy the data if there is space for it. st_blocks counts whole chunks, so a sparse file may fit
+ * although it seems too large. Its data is then counted first. */
 static int
 copy_if_fits(struct transfer *t, const struct measure *old, daos_oclass_id_t entry_class)
 {
@@ -312,8 +322,9 @@ copy_if_fits(struct transfer *t, const struct measure *old, daos_oclass_id_t ent
 	return rc;
 }
 
-/* The epochs of the new array must not count as changes. A small file leaves its entry only if that
- * tolerates too few failures. */
+/* Make the file's new entry, and copy its data. The entry keeps the old times, because the writes
+ * to the new array must not count as changes. A small file leaves its entry only if that tolerates
+ * too few failures. */
 static int
 fill(struct transfer *t, daos_oclass_id_t entry_class)
 {
@@ -388,7 +399,8 @@ inode_replace(struct transfer *t, daos_handle_t th)
 	return rc;
 }
 
-/* The orphan's ctime makes it fresh for ARRAY_GRACE_MS, in case this process ends. */
+/* Give the file its new array, and the orphan the old one. The orphan's ctime is set so that no
+ * sweep frees it for ARRAY_GRACE_MS, in case this process ends. */
 static int
 exchange_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
@@ -411,7 +423,8 @@ exchange_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc;
 }
 
-/* A refusal may have been for a new pool map, or for a reader that has gone again. */
+/* Run exchange_tx(), and repeat it after a refusal. That may have been for a new pool map, or for a
+ * reader that has gone again. */
 static int
 exchange(struct transfer *t)
 {
@@ -429,8 +442,8 @@ exchange(struct transfer *t)
 	return rc;
 }
 
-/* A sweep may have freed the orphan while the copy went on, so the array is punched in any case. A
- * flag that stays only costs the next writer a request. */
+/* A sweep may have freed the orphan while the copy went on, so the array is punched in any case. If
+ * E_MIGRATING stays set, that only costs the next writer a request. */
 void
 transfer_abandon(struct transfer *t)
 {

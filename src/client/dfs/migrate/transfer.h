@@ -1,18 +1,22 @@
-/* The migration of one file. */
+/*
+ * The migration of one file: its data is copied to a new array, which then replaces the old one.
+ * README.md has the protocol.
+ */
 #ifndef CLIENT_DFS_MIGRATE_TRANSFER_H
 #define CLIENT_DFS_MIGRATE_TRANSFER_H
 
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/migrate/reserve.h"
 
-/* The orphan that owns the new array at first, and the old one in the end. */
+/* The orphan that owns the new array during the copy, and the old array afterwards. If the
+ * migration dies, a sweep frees it. */
 struct stage {
 	struct dfs_entry e; /* mode 0: there is none */
 	struct file_grant open;
 	uint64_t opened_ns;
 };
 
-/* A copy of so many raw bytes has found no room, so no larger one is tried. */
+/* A copy of raw_bytes has found no space in this project, so no copy that is as large is tried. */
 struct shortage {
 	int rc; /* 0: there is none */
 	uint32_t project;
@@ -32,7 +36,7 @@ struct transfer {
 	struct reserve *reserve;
 	bool alone; /* it has found no room beside others, and now runs without them */
 	uint64_t commit_ns;
-	bool may_have_won; /* the exchange was sent */
+	bool may_have_won; /* the transaction that exchanges the arrays was sent */
 };
 
 static inline bool
@@ -44,11 +48,11 @@ transfer_is_too_large(const struct transfer *t)
 
 /* --- transfer.c --- */
 
-/* Choose the file's class and chunk size. EALREADY, ETXTBSY. */
+/* Choose the file's class and chunk size. EALREADY and ETXTBSY are as in struct dfs_migrated. */
 int transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry *e,
 		  struct dfs_migrated *ret_plan);
-/* Mark the file, and copy its data. One of the next two calls follows a success. In the end the
- * caller frees t->stage: with t->may_have_won only when ARRAY_GRACE_MS are over. */
+/* Set E_MIGRATING, and copy the file's data. After a success, call one of the next two functions.
+ * In the end the caller frees t->stage, and with t->may_have_won only after ARRAY_GRACE_MS. */
 int transfer_prepare(struct transfer *t);
 /* Switch the file to its new array, or abandon the transfer on an error. Do not call it before
  * t->commit_ns. */
@@ -62,8 +66,8 @@ int stage_free(dfs_t *dfs, struct stage *s);
 
 /* --- copy.c --- */
 
-/* Give the array of t->e the data and the holes of t->old, which has that measure. It sets
- * t->result.bytes to the amount of data. */
+/* Copy the data and the holes of t->old, whose size is in m, to the array of t->e. It sets
+ * t->result.bytes to the amount of data. With only_count it copies nothing. */
 int transfer_copy(struct transfer *t, const struct measure *m, bool only_count);
 
 #endif

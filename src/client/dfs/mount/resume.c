@@ -64,7 +64,7 @@ dfs_obj_at(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, daos_obj_id_t dir, const 
 	return rc == 0 ? obj_new(dfs, inode, dfs->amode | O_PATH, ret_obj) : rc;
 }
 
-/* A file whose size cannot be had may still be readable in part. */
+/* EIO is ignored, because a file whose size cannot be had may still be readable in part. */
 int
 dfs_obj_load(dfs_obj_t *obj)
 {

@@ -1,8 +1,9 @@
 /*
  * For a dfuse that continues the mount of another process. Results are errno values.
  *
- * Each process is another user of open delegations. It gets its own for the files that it has
- * resumed, and then dfs_orphans_tend() ends all those of its predecessors.
+ * An open delegation keeps other clients from freeing an open file, and belongs to one process. The
+ * new process gets its own for the files that it takes over. dfs_orphans_tend() then ends all those
+ * of the earlier processes.
  */
 #ifndef CLIENT_DFS_RESUME_H
 #define CLIENT_DFS_RESUME_H
@@ -41,7 +42,8 @@ int dfs_obj_at(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, daos_obj_id_t dir, co
 /* Read the object's inode and size. ENOENT: the file is gone. */
 int dfs_obj_load(dfs_obj_t *obj);
 struct dfs_open_grants dfs_obj_grants(const dfs_obj_t *obj);
-/* Open a file that the other process had open, even if it has no name. dfs_obj_renew() is due. */
+/* Open a file that the other process had open, even if it has no name. The caller should then call
+ * dfs_obj_renew(). */
 int dfs_obj_resume(dfs_obj_t *obj, const struct dfs_open_grants *grants, dfs_obj_t **ret_obj);
 
 #pragma GCC visibility pop

@@ -1,9 +1,10 @@
 /*
- * From layout 3 to layout 4.
+ * Upgrading a container from layout 3 to layout 4 (../FORMAT.md).
  *
  * The new version number comes first, and keeps older clients out. Old entries stay valid as they
  * are, so the container is complete at every moment. The rest gives each directory time stamps
- * (times.c), parents first, because converting a directory writes to its parent's object.
+ * (../delegation/dir_times.c), parents first, because converting a directory writes to its parent's
+ * object.
  */
 #include <errno.h>
 

@@ -1,7 +1,7 @@
 /*
- * A batch of files is read in two rounds: the entries with the data of small files, and then the
- * arrays of the others. The requests of a round leave together, so those to one target share a
- * message.
+ * Reading many whole files at once (batch.h). That takes two rounds: the entries with the data of
+ * small files, and then the arrays of the others. The requests of a round leave together, so those
+ * to one target share a message.
  *
  * No file is opened, so another client may free an array meanwhile. That only makes holes, and ids
  * are never used again. An array that has the expected size and no hole is therefore the file's
@@ -50,7 +50,8 @@ may_read(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen)
 	return rc;
 }
 
-/* ENOTSUP: the entry does not say enough. */
+/* Read the sample's entry, with the data of a small file. Returns ENOTSUP if the file has to be
+ * opened instead. */
 static int
 entry_load(dfs_t *dfs, const struct dfs_sample *s, struct dfs_entry *e)
 {
@@ -95,7 +96,8 @@ first_round(void *arg, uint32_t i)
 
 /* --- the second round --- */
 
-/* ENOTSUP: only opening the file tells whether the array is being freed. */
+/* Read the sample from its array. Returns ENOTSUP if the file has to be opened instead, because
+ * only that tells whether the array is being freed. */
 static int
 array_load(dfs_t *dfs, const struct unread *u)
 {

@@ -11,7 +11,7 @@ struct dfs_sample {
 	dfs_obj_t *dir; /* NULL: the root */
 	const char *name;
 	void *buf;
-	daos_size_t size; /* that the file is expected to have, and of buf */
+	daos_size_t size; /* the size of buf, which the file is expected to have */
 	int rc;           /* the result, as an errno value; ERANGE: the file has another size */
 };
 

@@ -25,7 +25,8 @@ version_tag(const struct dfs_entry *e)
 			    ns_of_time(e->ctime));
 }
 
-/* Whoever can reach the directory may know this, so no permission is checked. */
+/* Read the attribute that makes a directory a link. Whoever can reach the directory may know this,
+ * so no permission is checked. */
 static int
 attr_read(struct dfs_inode *dir, struct dfs_entry *ret_e, struct dfs_cont_link *link)
 {
@@ -125,7 +126,8 @@ is_in_link(struct dfs_inode *dir)
 	return true;
 }
 
-/* A mount that has come here does not follow the link, and shows the directory itself. */
+/* A name that already exists beneath the link is not refused. A mount that has come here does not
+ * follow the link, and shows the directory itself. */
 int
 cont_link_refusal(struct dfs_inode *dir, const char *name)
 {

@@ -24,7 +24,7 @@ struct dfs_link_path {
 
 /* Do what dfs_cont_link_read() does, for an inode. */
 int cont_link_read(struct dfs_inode *dir, struct dfs_cont_link *ret_link);
-/* Return EREMOTE if the name would be a new one below a link, and otherwise 0. */
+/* Return EREMOTE if dir is a link and does not have this name yet, and otherwise 0. */
 int cont_link_refusal(struct dfs_inode *dir, const char *name);
 
 #pragma GCC visibility push(default)
@@ -35,8 +35,8 @@ int cont_link_refusal(struct dfs_inode *dir, const char *name);
  * entries. The mount's first call for such a directory fills *ret_link.
  */
 int dfs_cont_link_read(dfs_obj_t *dir, struct dfs_cont_link *ret_link);
-/* Tell whether the container belongs to the user uid, who has admitted this process's user by
- * name. */
+/* Tell whether the container belongs to the user uid, and its owner has named this process's user
+ * in its ACL. */
 bool dfs_cont_link_is_admitted(const char *sys, const char *pool, const char *cont, uid_t uid);
 /* Find the first link on a path. flags: 0, or O_NOFOLLOW for a symbolic link at its end. ENODATA:
  * the path reaches none. Other errors are those of a lookup. */

@@ -1,4 +1,7 @@
-/* Widening a directory when its targets advise that (../widen/README.md). */
+/*
+ * Widening a directory when its targets advise that. It then gets a second object, which spreads
+ * its new names over more targets (../widen/README.md).
+ */
 #include <stdlib.h>
 
 #include <daos/common.h>
@@ -9,7 +12,8 @@
 #include "client/dfs/widen/layout.h"
 #include "client/lib/placement.h"
 
-enum { PROBE_EVERY = 128 }; /* delayed names */
+/* One in so many delayed names is followed by a request for the targets' advice. */
+enum { PROBE_EVERY = 128 };
 
 static bool
 is_dir_class(daos_oclass_id_t cid)
@@ -67,7 +71,8 @@ widen_job(void *arg)
 	return 0;
 }
 
-/* A mount has to answer the recall, for which its caller may hold a lock of the kernel. Any other
+/* Widen the directory: in the background for a mount with delegations, and otherwise at once. The
+ * mount has to answer the recall, for which its caller may hold a lock of the kernel. Any other
  * program may not call the library again for hours. */
 static void
 widen_start(struct dfs_inode *dir, uint32_t name_nr)
@@ -88,7 +93,8 @@ dir_grown(struct dfs_inode *dir)
 {
 	dfs_t *dfs = dir->dfs;
 
-	/* A delayed change has no reply. */
+	/* A delayed change has no reply that could bring the advice, so a request is sent for it
+	 * now and then. */
 	if (delegs_delays(dfs) && ++dir->grown_nr % PROBE_EVERY == 0 &&
 	    delegs_is_delayed(dfs, dir->oid))
 		(void)entry_fetch(slot_in(dir, DIR_PROBE_NAME), DAOS_TX_NONE, NULL,

@@ -1,6 +1,7 @@
 /*
  * Rename, exchange and hard links. Each is one transaction: nobody sees it half done, and two
- * renames cannot put two directories into each other. An inode that moves leaves a trace (place.c).
+ * renames cannot put two directories into each other. An inode that moves leaves a trace, by which
+ * open files find it again (../inode/place.c).
  */
 #include <errno.h>
 #include <stdio.h>
@@ -21,7 +22,7 @@ enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16 };
 
 /* --- which directory is in which --- */
 
-/* Is the directory oid somewhere below top? By looking at everything there. */
+/* Find out whether the directory `oid` is somewhere below `top`, by looking at everything there. */
 static int
 tree_holds(dfs_t *dfs, daos_handle_t th, daos_obj_id_t top, daos_obj_id_t oid, uint32_t depth,
 	   bool *ret)
@@ -123,7 +124,7 @@ slot_of(const struct mover *m)
 	return slot_in(m->dir, m->name);
 }
 
-/* A hard link's inode stays where it is, and only gets a new ctime. */
+/* Set the ctime of an inode whose hard link is renamed. The inode itself stays where it is. */
 static int
 link_touch(dfs_t *dfs, daos_handle_t th, struct name_change *nc, daos_obj_id_t oid)
 {
@@ -199,20 +200,21 @@ struct move {
 	uint8_t body[DFS_SMALL_MAX]; /* from's */
 };
 
-/* May the entry take the place of that one? If so, that one goes. */
+/* Remove the entry that has the new name, if the renamed entry may take its place. */
 static int
 replace(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
 	const struct dfs_entry *src = &m->from.old, *dst = &m->to.old;
 
-	/* Both names, from a rename in two steps: one stays. */
+	/* Both names are of one inode, as an interrupted rename in two steps leaves them. Only one
+	 * stays. */
 	if (same_oid(src->oid, dst->oid))
 		return entry_remove(slot_of(&m->to), th, dst);
 	if (S_ISDIR(src->mode) == S_ISDIR(dst->mode))
 		return name_drop(dfs, th, &m->change, slot_of(&m->to), dst, &m->replaced);
 	if (S_ISDIR(src->mode))
 		return ENOTDIR;
-	/* the file is in there: what kernels say then */
+	/* If the file is inside the directory that it would replace, kernels say ENOTEMPTY. */
 	return inode_is_below(m->from.dir, dst->oid) ? ENOTEMPTY : EISDIR;
 }
 
@@ -280,7 +282,8 @@ check_expected(dfs_t *dfs, daos_handle_t th, const struct move *m)
 	return name_expect(m->to_dir, th, m->to.name, &m->to.old, m->expected, &(struct stat){0});
 }
 
-/* overlayfs hides the name of a lower layer with the character device 0, 0. */
+/* Make the entry for RENAME_WHITEOUT. overlayfs hides the name of a lower layer with the character
+ * device 0, 0. */
 static int
 whiteout_prepare(dfs_t *dfs, struct move *m)
 {
@@ -296,8 +299,8 @@ whiteout_prepare(dfs_t *dfs, struct move *m)
 	return oid_new(dfs, project_of(dir.oid), false, OC_UNKNOWN, &e->oid);
 }
 
-/* The target of the first write coordinates. That should be the directory's, which has the reads.
- */
+/* Write the changes of a rename. The target of the first write coordinates the transaction. That
+ * should be the directory's target, which has the reads. */
 static int
 move_write(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
@@ -562,7 +565,8 @@ link_write(struct slot s, daos_handle_t th, const struct dfs_entry *inode)
 	return entry_insert(s, th, &link, NULL);
 }
 
-/* At its second name, an inode moves from its first to the side object. */
+/* Move an inode from the entry of its first name to its side object, which happens when it gets a
+ * second name. */
 static int
 inode_move_aside(dfs_t *dfs, daos_handle_t th, const struct place *p, struct linking *l)
 {
@@ -611,7 +615,8 @@ orphan_name(dfs_t *dfs, daos_handle_t th, struct linking *l)
 	return rc;
 }
 
-/* The first attempt expects the inode where it was, so the cache can answer. */
+/* Read the inode that gets a new name. The first attempt expects it where it was last seen, so the
+ * cache can answer. */
 static int
 link_source_read(dfs_t *dfs, daos_handle_t th, struct linking *l)
 {
@@ -665,7 +670,8 @@ link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc;
 }
 
-/* A file that the checker has named lies outside the project that it is charged to. */
+/* Is the file in the same project as the directory? Its present directory counts too, because a
+ * file that the checker has named lies outside the project that it is charged to. */
 static bool
 is_in_project(const struct dfs_inode *inode, daos_obj_id_t dir)
 {
@@ -696,7 +702,8 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 	if (rc == 0)
 		rc = may_link(dfs, obj->inode, parent->inode, name)
 			 ?: cont_link_refusal(parent->inode, name);
-	/* In the entry, its data would count for another project. */
+	/* Move the data of a small file to an array first. In the entry, it would count for another
+	 * project. */
 	if (rc == 0 &&
 	    (inode_entry(obj->inode).flags & (E_LINKABLE | E_SMALL)) == (E_LINKABLE | E_SMALL) &&
 	    project_of(obj->oid) != project_of(parent->oid) &&

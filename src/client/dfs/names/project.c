@@ -1,7 +1,7 @@
 /*
- * Projects. Everything in a project has the project's number in its object id (base/ids/usage.h).
- * That includes the directory, whose object holds its small files, so a directory that becomes a
- * project directory needs a new object.
+ * Project directories, whose trees have quotas of their own. Everything in a project has the
+ * project's number in its object id (base/ids/usage.h). That includes the directory, whose object
+ * holds its small files, so a directory that becomes a project directory needs a new object.
  */
 #include <errno.h>
 

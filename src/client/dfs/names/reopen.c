@@ -1,4 +1,4 @@
-/* Opening a file that an object only names, for dfuse. */
+/* Opening a file for which dfuse already has an object from a lookup with O_PATH. */
 #include <stdlib.h>
 
 #include "client/dfs/inode/execution.h"
@@ -12,7 +12,7 @@ struct reopening {
 	uint8_t *body;
 };
 
-/* The kernel mostly has the pages of a file that a generation vouches for. */
+/* One of two steps that run together: 0 renews the open delegation, and 1 gets the file's size. */
 static int
 delegated_part(void *arg, uint32_t i)
 {

@@ -1,7 +1,7 @@
 /*
- * Whole files (whole.h). A small file with a new name is one conditional insert. Anything else is
- * one transaction, which also writes the array of a larger file. So a client that dies leaves
- * nothing behind.
+ * Reading, storing and removing whole files without opening them (whole.h). A small file with a new
+ * name is one conditional insert. Anything else is one transaction, which also writes the array of
+ * a larger file. So a client that dies leaves nothing behind.
  *
  * A reader does not open the file. Freeing an array only makes holes, and ids are never used again,
  * so data without a hole is the file's.
@@ -71,8 +71,8 @@ read_with_value(struct getting *g, struct dfs_inode *inode)
 	return rc;
 }
 
-/* Return the data if it has the size of g->m and no hole. Whoever opens the file instead gets the
- * errors. */
+/* Return the file's data if it has the size in g->m and no hole, and otherwise NULL. Errors are not
+ * reported, because the caller then opens the file and gets them there. */
 static uint8_t *
 array_read(struct getting *g, daos_handle_t th, daos_size_t len)
 {
@@ -105,8 +105,9 @@ is_unchanged(struct getting *g)
 	       now.serial == e->serial;
 }
 
-/* The transaction that has found the file settled reads the data of that moment, because all of it
- * is older than the entry. */
+/* Get the size and, if possible, the data of a file with an array. If a transaction has found the
+ * file settled, it can read the data as of that moment, because all of it is older than the
+ * entry. */
 static int
 array_get(struct getting *g, uint8_t **ret_data)
 {
@@ -132,7 +133,8 @@ array_get(struct getting *g, uint8_t **ret_data)
 	return rc;
 }
 
-/* The array of a file that is not open may have been freed, in whole chunks. */
+/* Fill w->st. The file is not open, so its array may have been freed meanwhile, in whole chunks. If
+ * the size is a multiple of the chunk size, the entry is therefore read again. */
 static int
 stat_get(struct getting *g)
 {
@@ -155,7 +157,7 @@ stat_get(struct getting *g)
 	return rc;
 }
 
-/* ESTALE: the name has changed meanwhile. */
+/* One attempt to read the file. Returns ESTALE if the name has changed meanwhile. */
 static int
 get_once(struct getting *g)
 {
@@ -274,7 +276,7 @@ dfs_whole_fini(struct dfs_whole *whole)
 
 /* --- writing --- */
 
-/* A stored attribute begins with a zero byte. */
+/* Make the stored form of an extended attribute, which begins with a zero byte. */
 static int
 value_make(const char *attr_name, const char *attr, char akey[AKEY_BYTES], struct value *ret_v)
 {
@@ -305,8 +307,9 @@ struct putting {
 	struct dfs_new what; /* with the owner and group that the directory gives */
 	struct dfs_entry staged, e;
 	struct entry_more more;
-	struct access given, kept; /* by the directory; from the replaced file */
-	daos_handle_t array;       /* valid if the transaction writes it */
+	/* What the directory gives a new file, and what is kept from a replaced one. */
+	struct access given, kept;
+	daos_handle_t array; /* valid if the transaction writes it */
 	struct dropped replaced;
 	struct name_change change;
 };
@@ -399,7 +402,8 @@ array_write(struct putting *p, daos_handle_t th)
 	return daos_der2errno(daos_array_write(p->array, th, &iod, &sgl, NULL));
 }
 
-/* EEXIST: the condition does not hold. */
+/* The transaction that stores the file. Returns EEXIST if the condition in file->replaces does not
+ * hold. */
 static int
 put_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
@@ -440,8 +444,9 @@ new_attrs_take(dfs_t *dfs, dfs_obj_t *obj, struct putting *p)
 	return rc;
 }
 
-/* A transaction would store a full stripe as replicas first. And its decision must not wait for an
- * array that is easier to lose than the directory. */
+/* May the transaction write the array too? Not a full stripe, which it would store as replicas
+ * first. Nor an array that is easier to lose than the directory, because the transaction's decision
+ * must not wait for that. */
 static bool
 array_fits_tx(dfs_t *dfs, const struct putting *p)
 {
@@ -578,7 +583,8 @@ put(dfs_t *dfs, struct putting *p)
 	return 0;
 }
 
-/* Was the directory seen so recently that the servers would still know of its removal? */
+/* Check that the directory still exists. No request is needed if it was seen so recently that the
+ * servers would still know of its removal. */
 static int
 dir_confirm(dfs_t *dfs, dfs_obj_t *dir)
 {
@@ -630,7 +636,8 @@ dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_who
 	return rc;
 }
 
-/* The hidden name of a larger file could not leave an append-only directory. */
+/* An append-only directory is refused for files of any size, because the hidden name of a larger
+ * file could not be removed from it. */
 int
 dfs_whole_store(dfs_t *dfs, dfs_obj_t *dir, const char *name, mode_t mode, bool exclusive,
 		const void *data, daos_size_t size)

@@ -7,12 +7,13 @@
 
 #include "client/dfs/dfs_ext.h"
 
-enum { DFS_WHOLE_MAX = 1 << 20 }; /* bytes that one call moves */
+enum { DFS_WHOLE_MAX = 1 << 20 }; /* the most bytes that one call reads or stores */
 
 /* What a caller wants to know of a name. */
 struct dfs_whole_ask {
 	const char *attr_name; /* may be NULL */
-	daos_size_t data_max;  /* 0: no data. A small file comes with any other value. */
+	/* The most data to fetch, or 0 for none. A small file comes whole with any other value. */
+	daos_size_t data_max;
 	/* If not NULL, it returns the size that the attribute records for these times, or 0. That
 	 * saves a request. Only a call that reads the data confirms this size. */
 	daos_size_t (*size_of)(const char *attr, const struct dfs_entry *e);
@@ -24,11 +25,13 @@ struct dfs_whole {
 	daos_obj_id_t oid;
 	uint64_t serial;
 	struct dfs_entry e;
-	bool is_linked;  /* e is not in the name's entry */
-	bool readable;   /* by the caller; if not, the fields below are NULL */
-	char *attr;      /* NULL: there is none */
-	uint8_t *data;   /* if the data was asked for: all of it, */
-	dfs_obj_t *file; /* or else the open file */
+	bool is_linked; /* the file has hard links, so e is not from the name's entry */
+	bool readable;  /* by the caller; if not, the fields below are NULL */
+	char *attr;     /* NULL: there is none */
+	/* If the data was asked for, the result has either all of it in `data`, or the open file in
+	 * `file`. */
+	uint8_t *data;
+	dfs_obj_t *file;
 };
 
 /* A file that is about to get its name. */
@@ -36,17 +39,22 @@ struct dfs_whole_new {
 	struct dfs_new what;
 	struct timespec time;         /* its mtime and ctime */
 	const char *attr_name, *attr; /* may be NULL */
-	/* If not NULL, a file with a new name gets these as by dfs_osetattr(), in place of
-	 * the time. */
+	/* If not NULL, a file whose name is new gets these attributes as by dfs_osetattr(), and
+	 * `time` is ignored. */
 	const struct stat *attrs;
 	int attr_flags;
 	daos_size_t size;
-	const void *data;      /* all of it, */
-	dfs_obj_t *staged_dir; /* or a file that nobody writes any more and that leaves this name */
+	/* The contents are either all in `data`, or in a staged file: one that the caller has
+	 * written under another name, and that nobody writes any more. The staged file loses that
+	 * name. */
+	const void *data;
+	dfs_obj_t *staged_dir;
 	const char *staged_name;
-	/* NULL: it replaces any file. Else only this file, or with an id of zero none. */
+	/* NULL: it replaces any file. Otherwise it replaces only the file with this id, and with an
+	 * id of zeros the name must be free. */
 	const daos_obj_id_t *replaces;
-	bool own_only; /* ENOTSUP, unless a replaced file is writable and has the same owners */
+	/* Fail with ENOTSUP unless a replaced file is writable and has the same owner and group. */
+	bool own_only;
 };
 
 #pragma GCC visibility push(default)

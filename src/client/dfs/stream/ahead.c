@@ -1,8 +1,8 @@
 /*
- * Read-ahead. A reader has windows, each of which holds one range of the file or the records of a
- * stride. It pays for them with credit: fetching a byte ahead costs one, reading that byte gives it
- * back, and every read of a run earns a fraction of its size. So the windows grow while they are
- * used, and what is never used stays below that fraction.
+ * Read-ahead (ahead.h has the terms). A reader has windows, each of which holds one range of the
+ * file or the records of a stride. It pays for them with credit: fetching a byte ahead costs one,
+ * reading that byte gives it back, and every read of a run earns a fraction of its size. So the
+ * windows grow while they are used, and what is never used stays below that fraction.
  *
  * The readers of a file follow each other: a read that continues another reader's run counts for
  * that one. Processes that map the same file take turns at loading its next pages.
@@ -38,15 +38,15 @@ struct records {
 };
 
 struct window {
-	struct list link; /* of the host, while it has data */
+	struct list link; /* in the host's list, while the window has data */
 	struct dfs_ahead *ahead;
 	struct reader *of;
 	dfs_obj_t *obj;
 	char *data;
 	int64_t cap;
 	struct records at;
-	int64_t got;    /* bytes; fewer than asked for if the file ends */
-	int64_t unread; /* bytes */
+	int64_t got;    /* the bytes fetched, which are fewer than asked for if the file ends */
+	int64_t unread; /* the fetched bytes that nobody has read yet */
 	uint64_t version[2], asked_ns, tick;
 	uint64_t moved_at; /* allocated_nr of the host, when it last went to the end of its list */
 	bool valid, fetching;
@@ -110,7 +110,8 @@ windows_expire(const struct dfs_ahead_read *rd)
 			w->valid = false;
 }
 
-/* The caller frees the memory after it has unlocked, because that can be a system call. */
+/* Take a window's memory away, and add it to the list *unused. The caller frees that after it has
+ * unlocked, because freeing can be a system call. */
 static void
 window_detach_locked(struct window *w, void **unused)
 {
@@ -143,7 +144,7 @@ window_free(struct window *w)
 	free(unused);
 }
 
-/* Take a window of any reader for a, unless it or its reader is in use. */
+/* Free a window of any reader for the use of `a`, unless it or its reader is in use. */
 static void
 window_evict_locked(const struct dfs_ahead *a, struct window *w, void **unused)
 {
@@ -157,7 +158,8 @@ window_evict_locked(const struct dfs_ahead *a, struct window *w, void **unused)
 		shard_unlock(shard);
 }
 
-/* Only an allocation looks at the order of the list, so a window moves once after each. */
+/* Move a window to the end of the host's list. Only an allocation looks at the order of that list,
+ * so a window moves at most once after each. */
 static void
 window_touch(struct window *w)
 {
@@ -173,7 +175,8 @@ window_touch(struct window *w)
 	dfs_unlock(DFS_LOCK_AHEAD);
 }
 
-/* Memory that has been used before costs no page faults. */
+/* Choose the window to reuse. A spent one is best, because memory that has been used before costs
+ * no page faults. */
 static struct window *
 window_choose(struct reader *r)
 {
@@ -227,7 +230,8 @@ window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes
 	return w->data != NULL;
 }
 
-/* A window that is paid for, and has yet to be fetched. NULL: there is none. */
+/* Set up a window for these records, and charge the reader for it. It has yet to be fetched.
+ * Returns NULL if no window is free. */
 static struct window *
 window_begin(const struct dfs_ahead_read *rd, struct records at)
 {
@@ -247,7 +251,7 @@ window_begin(const struct dfs_ahead_read *rd, struct records at)
 	return w;
 }
 
-/* Call without the lock. It returns with it. */
+/* Fetch the window's data. Call it without the shard's lock, which it holds when it returns. */
 static int
 window_fetch(struct window *w)
 {
@@ -284,7 +288,8 @@ window_job(void *arg)
 	shard_unlock(shard_of(w->ahead));
 }
 
-/* It releases the lock meanwhile. */
+/* Wait for a change of the window, without the shard's lock. Returns false if the host cannot
+ * wait. */
 static bool
 window_await(const struct dfs_ahead_host *host, struct window *w)
 {
@@ -301,7 +306,7 @@ window_await(const struct dfs_ahead_host *host, struct window *w)
 
 /* --- what to fetch --- */
 
-/* How many bytes more the run may fetch, if it is ahead by so many. */
+/* How many more bytes the run may fetch, if it is ahead by ahead_bytes. */
 static int64_t
 allowance(const struct dfs_ahead_read *rd, int64_t ahead_bytes)
 {
@@ -318,7 +323,7 @@ one_range(int64_t off, int64_t len)
 	return (struct records){.off = off, .len = len, .stride = len, .nr = len > 0};
 }
 
-/* At most so many bytes of the run, beginning at off. */
+/* The records to fetch for at most `bytes` of the run, beginning at `off`. */
 static struct records
 records_plan(const struct dfs_ahead_read *rd, int64_t off, int64_t bytes)
 {
@@ -382,8 +387,8 @@ job_start_next(const struct dfs_ahead_read *rd)
 	return w->valid;
 }
 
-/* No window has the read from off on. Fetch that, and without jobs also what follows it. The lock
- * is released meanwhile. */
+/* No window has the read from `off` on, so fetch that part. A host without jobs also fetches what
+ * follows it. The lock is released meanwhile. */
 static struct window *
 miss_fetch(struct dfs_ahead_read *rd, int64_t off)
 {
@@ -476,7 +481,8 @@ reader_choose(struct dfs_ahead *a, const struct dfs_ahead_read *rd)
 
 /* --- reading --- */
 
-/* The threads that were using the parent's windows do not exist in its child. */
+/* Free the windows that were inherited through fork(). The threads that were using them do not
+ * exist in the child. */
 static void
 fork_check(struct dfs_ahead *a)
 {
@@ -552,7 +558,8 @@ depth_choose(const struct dfs_ahead_host *host, struct dfs_ahead_read *rd)
 	rd->depth_bytes = host->depth_bytes * scale;
 }
 
-/* A read of more than a quarter of the depth gains less than its copy costs. */
+/* A read of more than a quarter of the depth is not served, because it gains less than its copy
+ * costs. */
 bool
 ahead_note(struct dfs_ahead_host *host, file_read_fn fetch, struct dfs_ahead **ahead,
 	   struct dfs_ahead_read *rd)
@@ -590,7 +597,9 @@ part_add(struct dfs_ahead_read *rd, struct window *w, int64_t off)
 	return len < asked;
 }
 
-/* Whenever the lock was released, a reader with another version may have made windows. */
+/* Collect the parts of a read from the windows. Returns false if they cannot serve it. The windows
+ * are checked again for each part, because whenever the lock was released, a reader with another
+ * version may have made new ones. */
 static bool
 parts_gather(struct dfs_ahead_read *rd)
 {

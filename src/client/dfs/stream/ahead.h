@@ -1,4 +1,8 @@
-/* Read-ahead (README.md). Threads may share a struct dfs_ahead. Results are errno values. */
+/*
+ * Read-ahead (README.md). A run is a series of reads in sequence or at a constant stride, and a
+ * window is a range that is fetched ahead for it. A front end is a user of this code, such as dfuse
+ * or pydaos. Threads may share a struct dfs_ahead. Results are errno values.
+ */
 #ifndef CLIENT_DFS_STREAM_AHEAD_H
 #define CLIENT_DFS_STREAM_AHEAD_H
 
@@ -14,15 +18,16 @@
 /* What a front end provides, once for its process. */
 struct dfs_ahead_host {
 	int64_t window_bytes; /* the most that one fetch asks for */
-	int64_t depth_bytes;  /* the most that a run is ahead */
-	int64_t start_bytes;  /* of a run, before anything is fetched for it */
-	int64_t credit_bytes; /* of a new reader */
-	int64_t max_bytes;    /* of the windows of all readers, or four depths if that is more */
+	int64_t depth_bytes;  /* the most that is fetched ahead of a run */
+	int64_t start_bytes;  /* what a run must have read before anything is fetched for it */
+	int64_t credit_bytes; /* what a new reader may fetch before it has earned any credit */
+	int64_t max_bytes;    /* the bound of all windows; at least four depths are allowed */
 	/* Long round trips multiply the window and the depth, by up to this power of two. */
 	int scale_max;
 	/* NULL: libdfs reads the file itself. */
 	file_read_fn fetch;
-	/* As in struct dfs_behind_host. Without these, only a read that has to wait fetches. */
+	/* Callbacks for background jobs, as in struct dfs_behind_host. Without them, only a read
+	 * that has to wait fetches. */
 	int (*start)(void (*fn)(void *arg), void *arg);
 	int (*await)(const void *key);
 	void (*wake)(const void *key);
@@ -44,17 +49,20 @@ struct dfs_ahead_read {
 	const void *reader; /* any value that tells the file's readers apart */
 	int64_t off, len;
 	uint64_t round_trip_ns; /* dc_round_trip_ns() of this node; 0: not known */
-	bool paged; /* the kernel has rounded it to pages, and may reorder it; needs start() */
+	/* The kernel has rounded the read to pages, and may reorder reads. This needs
+	 * host->start(). */
+	bool paged;
 	/* These may be set after dfs_ahead_note(): */
-	int64_t file_bytes;  /* nothing is fetched ahead beyond it; 0: not known */
-	uint64_t version[2]; /* only what was fetched under the same version is served, */
-	uint64_t max_age_ns; /* and for so long; 0: for ever */
+	int64_t file_bytes; /* nothing is fetched ahead beyond it; 0: not known */
+	/* Only data that was fetched under the same version is served. */
+	uint64_t version[2];
+	uint64_t max_age_ns; /* nor is older data; 0: no limit */
 
 	/* The result: */
 	struct iovec parts[AHEAD_PART_MAX];
 	int part_nr;
 	int64_t bytes; /* less than len at the end of the file */
-	int err;       /* of a fetch that the call has made in vain */
+	int err;       /* the error of a fetch that the call has made in vain */
 
 	/* These belong to libdfs. */
 	struct dfs_ahead *ahead;

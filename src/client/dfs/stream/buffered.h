@@ -12,13 +12,14 @@ enum { BUFFERING_FLAGS = DFS_BUFFERED | DFS_UNBUFFERED };
 /* Set dfs->buffered, by the flags of the mount call and the environment. EINVAL. */
 int buffering_choose(dfs_t *dfs, int flags);
 
-/* Count an object as open. just_read: its entry has come from the servers. ENOMEM. */
+/* Count an object as open. just_read is set if its entry has just come from the servers. It can
+ * fail with ENOMEM. */
 int buffered_open(dfs_obj_t *obj, file_read_fn read, file_write_fn write, bool just_read);
 /* Store the object's writes and end its buffering. The buffering ends even after an error. */
 int buffered_release(dfs_obj_t *obj);
 
-/* Serve a call from the buffers. Both return false if the caller must do it,
- * which without may_buffer is always so unless an earlier write has failed. */
+/* Serve a read or write from the buffers. Both return false if the caller has to do the call
+ * itself. Without may_buffer that is always so, unless an earlier write has failed. */
 bool buffered_read(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl,
 		   daos_size_t *read_size, bool may_buffer, int *ret_rc);
 bool buffered_write(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl, bool may_buffer,
@@ -30,15 +31,15 @@ void buffered_size_seen(const struct dfs_inode *inode, daos_size_t size);
 
 /* Store the buffered writes of a file. Returns the error with which any has ever failed. */
 int buffered_flush(const dfs_obj_t *obj);
-/* The same, and buffer the file no more while it is open. */
+/* The same, and stop buffering the file for as long as it is open. */
 int buffered_stop(const dfs_obj_t *obj);
-/* Store those of a container, before a call that finds files by their names. */
+/* Store the buffered writes of a container, before a call that finds files by their names. */
 void buffered_flush_all(const dfs_t *dfs);
 /* Store the mount's buffered writes before a removal. Writes for which there is no room yet stay
  * buffered. */
 void buffered_flush_fitting(const dfs_t *dfs);
-/* Store those of a container. Returns the error of an open file that has this name, or lies below
- * it. */
+/* Store the buffered writes of a container. Returns the error of an open file that has this name,
+ * or lies below it. */
 int buffered_flush_name(const dfs_obj_t *dir, const char *name);
 /* The same, and forget what was fetched ahead. Returns any error of the mount's writes. */
 int buffered_sync(dfs_t *dfs, bool unmounting);

@@ -1,10 +1,10 @@
 /*
- * Whether a mount is buffered.
+ * Choosing whether a mount is buffered, from its flags and from the environment.
  *
- * ROMIO's DAOS driver implements MPI_File_sync() as a barrier, so the variable must not reach its
- * mounts. It makes the same calls as IOR, often in the same process. What tells them apart is the
- * code on the stack: the driver has the names of its functions as strings, for its messages, also
- * when it is stripped or linked statically.
+ * ROMIO's DAOS driver implements MPI_File_sync() as a barrier, so the environment variable must not
+ * make its mounts buffered. It makes the same calls as IOR, often in the same process. What tells
+ * them apart is the code on the stack: the driver has the names of its functions as strings, for
+ * its messages, also when it is stripped or linked statically.
  */
 #include <execinfo.h>
 #include <link.h>
@@ -24,7 +24,8 @@ struct callers {
 	int nr;
 };
 
-/* A segment has the sanitizer's gaps between its variables, and other threads change those. */
+/* Do these bytes contain the mark? The sanitizers are off, because a segment has their gaps between
+ * its variables, and other threads change those variables. */
 __attribute__((no_sanitize("address", "thread"))) static bool
 has_mark(const char *bytes, size_t len)
 {

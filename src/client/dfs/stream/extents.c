@@ -1,4 +1,7 @@
-/* Gathering writes. Only written bytes are sent, because the gaps may be another client's. */
+/*
+ * A buffer that gathers the writes to one file (extents.h). Only written bytes are sent, because
+ * another client may have written the bytes between them.
+ */
 #include "client/dfs/stream/extents.h"
 
 #include <stdlib.h>
@@ -10,7 +13,8 @@
 
 enum { PART_BYTES = 512 << 10 };
 
-/* The range that shares a byte with the given one, or NULL; and where its data is. */
+/* Return the range that shares a byte with the given one, or NULL. *ret_at gets the offset of its
+ * data in x->data. */
 static const daos_range_t *
 range_meeting(const struct extents *x, off_t off, size_t size, size_t *ret_at)
 {
@@ -111,7 +115,8 @@ piece_compare(const void *a, const void *b)
 	return (p->off > q->off) - (p->off < q->off);
 }
 
-/* In the order of the file, the ranges of a chunk share a request, and may make whole stripes. */
+/* Write the ranges in the order of the file. Those of one chunk then share a request, and may make
+ * whole stripes. */
 static int
 sorted_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io, struct piece *pieces,
 	     d_iov_t *iovs, daos_range_t *ranges)
@@ -162,7 +167,7 @@ whole_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 	return rc;
 }
 
-/* The same in calls of at most PART_BYTES. A range that does not fit into one is cut. */
+/* Write the extents in calls of at most PART_BYTES. A range that does not fit into one is cut. */
 static int
 parts_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 {
@@ -186,8 +191,9 @@ parts_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 	return rc;
 }
 
-/* A target logs small extents, and without a bulk tier all. Those of one chunk may exceed a log
- * record, although each of the program's writes would have fitted. */
+/* After E2BIG the extents are written in parts. A target logs small extents, and without a bulk
+ * tier all of them. Those of one chunk may then exceed a log record, although each of the program's
+ * writes would have fitted. */
 int
 extents_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 {

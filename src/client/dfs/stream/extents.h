@@ -1,4 +1,7 @@
-/* The writes that a buffer has gathered, for dfuse and for buffered mounts (../stream). */
+/*
+ * A buffer of writes to one file: a list of ranges, and their data. Write-behind and buffered
+ * mounts both use it.
+ */
 #ifndef CLIENT_DFS_STREAM_EXTENTS_H
 #define CLIENT_DFS_STREAM_EXTENTS_H
 
@@ -17,7 +20,7 @@ struct extents {
 	daos_range_t *ranges;
 };
 
-/* Does it have a byte of the range? */
+/* Does the buffer have any byte of the range? */
 bool extents_meet(const struct extents *x, off_t off, size_t size);
 /* Does the last range end there? */
 bool extents_end_at(const struct extents *x, off_t off);
@@ -25,7 +28,8 @@ bool extents_end_at(const struct extents *x, off_t off);
 bool extents_overwrite(struct extents *x, const char *data, size_t size, off_t off);
 /* Give data room for cap bytes. False: there is no memory. */
 bool extents_resize(struct extents *x, size_t cap);
-/* Add a write that meets no range, and has room. It may be in its place already. ENOMEM. */
+/* Add a write that overlaps no range and fits into the buffer. data may already be at its place
+ * there. It can fail with ENOMEM. */
 int extents_add(struct extents *x, const char *data, size_t size, off_t off);
 /* Write the ranges to the file, all at once. */
 int extents_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io);

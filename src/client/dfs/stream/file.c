@@ -56,7 +56,8 @@ thread_ends(void *arg)
 
 /* --- the table --- */
 
-/* The writes are the parent's to store. One of its threads may have been changing them. */
+/* Drop the writes that a child has inherited through fork(). They are the parent's to store, and
+ * one of its threads may have been changing them. */
 static void
 inherited_forget(struct buffered_file *f)
 {
@@ -94,7 +95,8 @@ files_unlock(void)
 	dfs_unlock(DFS_LOCK_BUFFERS);
 }
 
-/* The next file that some mount has for the same object as the inode. prev NULL: the first. */
+/* Iterate over the files that any mount has for the same object as the inode. With `prev` NULL it
+ * returns the first. */
 static struct buffered_file *
 same_next_locked(const struct dfs_inode *inode, struct buffered_file *prev)
 {
@@ -145,7 +147,8 @@ ahead_forget(struct buffered_file *f)
 
 /* --- one file --- */
 
-/* The holder may be another coroutine of this thread. A cancelled thread would keep the lock. */
+/* A coroutine polls for the lock, because the holder may be another coroutine of this thread.
+ * Cancellation is off meanwhile, because a cancelled thread would keep the lock. */
 void
 buffered_lock(struct buffered_file *f)
 {
@@ -178,7 +181,8 @@ buffered_note_dirty(struct buffered_file *f, dfs_obj_t *writer)
 	files_unlock();
 }
 
-/* Many programs ignore the results of dfs_sync() and dfs_release(). */
+/* Record that a file's writes could not be stored, and say so on standard error. Many programs
+ * ignore the results of dfs_sync() and dfs_release(). */
 static void
 failure_note(struct buffered_file *f, int err)
 {
@@ -223,7 +227,8 @@ buffered_store(struct buffered_file *f)
 	return store(f, FLUSH_ALL);
 }
 
-/* With the lock of the table, which it releases meanwhile. The file may be gone afterwards. */
+/* Store a file's writes. Call it with the lock of the table, which it releases meanwhile. The file
+ * may be gone afterwards. */
 static void
 flush_locked(struct buffered_file *f, enum flush how)
 {
@@ -389,7 +394,8 @@ flush_worker(void *arg, uint32_t worker)
 	return 0;
 }
 
-/* Writes that come meanwhile are not waited for. dfs NULL: those of all containers. */
+/* Store the writes to the container of `dfs`, or to all containers if that is NULL. Writes that
+ * come meanwhile are not waited for. */
 static void
 flush_each(const dfs_t *dfs, enum flush how)
 {
@@ -482,7 +488,8 @@ buffered_sync(dfs_t *dfs, bool unmounting)
 	return rc;
 }
 
-/* The program may close its container, or end libdaos, without an unmount. */
+/* Store all writes before a handle closes. The program may close its container, or end libdaos,
+ * without an unmount. */
 static bool
 handle_closing(void)
 {
@@ -491,8 +498,9 @@ handle_closing(void)
 	return !exit_has_interrupted();
 }
 
-/* Destructors that run later write directly. A file that the exiting thread has locked may be
- * half changed. Returns NULL unless that has cost writes. */
+/* Store all writes when the process ends. Destructors that run later write directly. A file that
+ * the exiting thread has locked may be half changed, and is skipped. Returns NULL unless that has
+ * cost writes. */
 static void *
 last_flush(void *exiting_thread)
 {
@@ -515,8 +523,9 @@ last_flush(void *exiting_thread)
 	return lost;
 }
 
-/* A signal handler has called exit() during a call. A new thread has an event loop that is whole,
- * but it may need a lock of the interrupted code. */
+/* Run last_flush() in a new thread, because a signal handler has called exit() during a call. The
+ * new thread has an event loop that is whole, but it may need a lock of the interrupted code.
+ * Returns whether all writes were stored. */
 static bool
 last_flush_in_thread(void)
 {

@@ -1,4 +1,4 @@
-/* The open files of buffered mounts, for this folder. */
+/* The state of an open file on a buffered mount (README.md). Only this folder uses it. */
 #ifndef CLIENT_DFS_STREAM_FILE_H
 #define CLIENT_DFS_STREAM_FILE_H
 
@@ -6,7 +6,7 @@
 #include "client/dfs/entry/inode_table.h"
 #include "client/dfs/stream/extents.h"
 
-/* Together they are the bound of a process. */
+/* The most memory that a process uses for buffered writes, and for read-ahead. */
 enum { WRITE_MAX_BYTES = 32 << 20, AHEAD_MAX_BYTES = 16 << 20 };
 
 /* One file of one mount. Its lock comes before the locks of libdfs, and is held over requests. */
@@ -18,7 +18,7 @@ struct buffered_file {
 	struct dfs_ahead *ahead;
 	_Atomic uint64_t version;  /* for the read-ahead */
 	_Atomic uint64_t stale_ns; /* an entry that was read before this may be out of date */
-	_Atomic int err;           /* of the first write that has failed */
+	_Atomic int err;           /* the error of the first write that has failed */
 	_Atomic bool stopped;
 
 	/* Under DFS_LOCK_BUFFERS: */
@@ -33,7 +33,8 @@ struct buffered_file {
 	pthread_mutex_t lock;
 	const void *_Atomic holder; /* names the thread that has the lock, or NULL */
 	struct extents writes;
-	dfs_obj_t *writer; /* while there are writes; its release stores them */
+	/* The object that has made the buffered writes; its release stores them. */
+	dfs_obj_t *writer;
 };
 
 /* Return the file of an open object, or NULL. The writes of other mounts to it are stored first. */
@@ -44,8 +45,8 @@ void buffered_unlock(struct buffered_file *f);
 void buffered_note_dirty(struct buffered_file *f, dfs_obj_t *writer);
 /* With the lock: store the writes. Returns f->err. */
 int buffered_store(struct buffered_file *f);
-/* With the lock: may the buffer have so many bytes? If not, the largest buffer of the process is
- * stored and freed, and the lock is released meanwhile. */
+/* With the lock: may the file's buffer grow to this size? If not, the largest buffer of the process
+ * is stored and freed, and the lock is released meanwhile. */
 bool buffered_reserve(struct buffered_file *f, size_t bytes);
 
 #endif

@@ -1,4 +1,7 @@
-/* A sequence shows at its second read, or at offset 0. A stride shows at its third. */
+/*
+ * Recognizing runs of reads for the read-ahead (pattern.h). A sequence is recognized at its second
+ * read, or at its first if that is at offset 0. A constant stride is recognized at its third.
+ */
 #include "client/dfs/stream/pattern.h"
 
 #include <stdlib.h>

@@ -8,13 +8,14 @@
 /* A smaller read costs as much as one of PATTERN_PAGE_BYTES, and counts as one. */
 enum { PATTERN_RUN_NR = 8, PATTERN_PAGE_BYTES = 4096 };
 
-/* Reads that follow each other. Threads, or the columns of a table, make several runs at once. */
+/* A run: reads that follow each other. Threads, or the columns of a table, make several runs at
+ * once. */
 struct read_run {
 	int64_t off, len;        /* of the last read */
-	int64_t step;            /* from the read before it; the mean if it is strided */
-	int64_t origin, step_nr; /* of that mean */
-	int64_t margin;          /* around a record whose place is known only roughly, or 0 */
-	int64_t end;             /* of the furthest read */
+	int64_t step;            /* the distance from the read before; for a strided run the mean */
+	int64_t origin, step_nr; /* the first offset and the number of steps of that mean */
+	int64_t margin; /* bytes to add around a record whose place is known only roughly, or 0 */
+	int64_t end;    /* of the furthest read */
 	int64_t bytes;
 	uint64_t tick;
 	bool strided;

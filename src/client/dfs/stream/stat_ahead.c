@@ -1,7 +1,8 @@
 /*
- * Stat-ahead. Jobs number their files, so a run is a series of names whose last number counts up.
- * The call that finds no result asks for its own name and the next ones in parallel. A listing
- * would not do: it has another order, and in a shared directory also the names of all other ranks.
+ * Stat-ahead: fetching the attributes of names before the program asks for them. Parallel programs
+ * number their files, so a run is a series of names whose last number counts up. The call that
+ * finds no result asks for its own name and the next ones in parallel. A listing would not do: it
+ * has another order, and in a shared directory also the names of all other ranks.
  */
 #include "client/dfs/stream/stat_ahead.h"
 
@@ -59,7 +60,8 @@ stat_ahead_forget(void)
 	forget_nr++;
 }
 
-/* The number of "part-007.h5" is 7, and that of "file.3.12" is 12. Returns 0 if there is none. */
+/* Return where the number in a name ends, or 0 if there is none. The number of "part-007.h5" is 7,
+ * and that of "file.3.12" is 12. */
 static size_t
 number_end(const char *name)
 {
@@ -74,7 +76,8 @@ number_end(const char *name)
 	return end;
 }
 
-/* Adds to the number, and keeps its leading zeros. The result is empty if there is no such name. */
+/* Add `carry` to the number in a name, and keep its leading zeros. `sum` is empty if there is no
+ * such name. */
 static void
 name_add(const char *name, uint32_t carry, char sum[DFS_MAX_NAME + 1])
 {
@@ -95,7 +98,8 @@ name_add(const char *name, uint32_t carry, char sum[DFS_MAX_NAME + 1])
 	}
 }
 
-/* The caller has its own result. Another name may need a server that is down. */
+/* Wait a little for the other names of the window, and then cancel them. The caller has its own
+ * result, and another name may need a server that is down. */
 static void
 others_await(struct window *w, struct dc_job *job)
 {

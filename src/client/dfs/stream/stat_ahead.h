@@ -1,4 +1,7 @@
-/* Stat-ahead for buffered mounts (README.md). */
+/*
+ * Stat-ahead for buffered mounts: fetching the attributes of several names before the program asks
+ * for them (README.md).
+ */
 #ifndef CLIENT_DFS_STREAM_STAT_AHEAD_H
 #define CLIENT_DFS_STREAM_STAT_AHEAD_H
 

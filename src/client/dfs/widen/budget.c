@@ -1,10 +1,19 @@
-/* The budget of bytes that a directory's small files may take, as its targets advise. */
+/*
+ * A directory's budget: the bytes that its small files may take in their entries. The targets say
+ * when it is exceeded, and new files then begin in their arrays.
+ *
+ * A rename moves a small file's data with its entry. When a mount renames a file into a directory
+ * that is over its budget, it therefore applies that budget to the source directory for a while.
+ * The next files of a job that writes in one directory and renames into another then begin in their
+ * arrays too.
+ */
 #include "client/dfs/widen/widen.h"
 
-enum { EXTENDED_REPLIES = 256 }; /* how long an extended budget lasts, on average */
+enum { EXTENDED_REPLIES = 256 }; /* how many replies an extended budget lasts, on average */
 
-/* It outlasts the inode. It holds the directory's tag, without the lowest bit if the budget is that
- * of another. */
+/* The mount's slot for a directory that is over its budget. It outlasts the inode. It holds the
+ * directory's tag, without the lowest bit if dir_budget_extend() has passed that state on from
+ * another directory. */
 static _Atomic uint32_t *
 budget_slot(const struct dfs_inode *dir)
 {

@@ -1,6 +1,7 @@
 /*
- * The layouts that a mount knows. An inode has that of its directory. The mount also keeps the last
- * few, because a program that works by path releases the inode after each call.
+ * The layouts of widened directories that a mount has in memory (layout.h). A directory's inode
+ * holds its layout. The mount also keeps the last few, because a program that works by path
+ * releases the inode after each call.
  */
 #include "client/dfs/widen/layout.h"
 
@@ -173,7 +174,8 @@ dfs_extension_class(dfs_obj_t *dir, daos_oclass_id_t *ret_class)
 	return rc;
 }
 
-/* It takes the record, also after an error. */
+/* Make a layout from a record, and open its objects. It takes over the record, also after an
+ * error. */
 static int
 layout_create(struct dfs_inode *dir, struct layout_df *record, struct dir_layout **ret_layout)
 {

@@ -1,4 +1,8 @@
-/* What the files of this folder share. */
+/*
+ * The layout of a widened directory. Its Bloom filter tells whether a name is in the directory's
+ * first object, the base, or in the second, the extension (README.md). The stored form of a layout
+ * is called its record.
+ */
 #ifndef CLIENT_DFS_WIDEN_LAYOUT_H
 #define CLIENT_DFS_WIDEN_LAYOUT_H
 
@@ -19,7 +23,8 @@ struct layout_df {
 };
 static_assert(sizeof(struct layout_df) == 16, "a stored format");
 
-/* Of a widened directory. Only refs changes. NULL stands for a directory that has not widened. */
+/* The layout of a widened directory in memory. Only refs changes. NULL stands for a directory that
+ * has not widened. */
 struct dir_layout {
 	_Atomic uint32_t refs;
 	struct dir_objects objects;
@@ -28,7 +33,8 @@ struct dir_layout {
 
 /* --- record.c --- */
 
-/* Return a record whose filter accepts these positions of names, from malloc(); or NULL. */
+/* Return a record whose filter accepts the names with these positions in the listing. It comes from
+ * malloc(), and is NULL without memory. */
 struct layout_df *record_create(uint32_t generation, uint32_t group_nr, const uint64_t *positions,
 				uint64_t nr);
 size_t record_bytes(const struct layout_df *record);
@@ -40,7 +46,8 @@ bool record_accepts(const struct layout_df *record, uint64_t position);
 
 struct dir_layout *layout_get(const struct dfs_inode *dir);
 void layout_put(struct dir_layout *layout);
-/* Ask the servers. Outside transactions the mount remembers the answer. Returns a DER code. */
+/* Read the layout from the servers. Outside transactions the mount remembers it. Returns a DER
+ * code. */
 int layout_read(struct dfs_inode *dir, daos_handle_t th, struct dir_layout **ret_layout);
 /* Read the stored layout, which the caller frees; NULL if there is none. Returns a DER code. */
 int record_fetch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t dir, struct layout_df **ret_record);

@@ -8,7 +8,7 @@
 #include "client/dfs/widen/layout.h"
 
 enum {
-	NAME_BYTES = 2, /* the base then gets one new name in 1,700 */
+	NAME_BYTES = 2, /* bytes of the filter per name; the base then gets one new name in 1,700 */
 	PROBES_MAX = 8,
 	FILTER_MAX_BYTES = 500 << 10, /* a value that fits the metadata tier */
 };

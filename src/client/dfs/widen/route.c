@@ -1,5 +1,6 @@
 /*
- * Sending a request about a directory to its base or its extension.
+ * Sending a request about a directory to the right one of its objects. A widened directory has two:
+ * its base and its extension (README.md).
  *
  * A listing has the names of the base first. The last bytes of an anchor, which libdaos does not
  * use, say which object it is in. The positions of the extension follow all those of the base.
@@ -33,8 +34,9 @@ part_of(const struct dfs_inode *dir, const struct dir_layout *layout, const char
 		   : EXTENSION;
 }
 
-/* If a target refuses the latest layout, a transaction reads at an earlier epoch, or a rollback has
- * restored only some of the headers so far. */
+/* Read the layout again after a target has refused it. If it is unchanged, then either a
+ * transaction reads at an earlier epoch, or a rollback has restored only some of the headers so
+ * far. */
 static int
 layout_renew(struct dfs_inode *dir, daos_handle_t th, struct dir_layout **layout)
 {
@@ -207,7 +209,7 @@ dir_list(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor,
 
 	if (daos_anchor_is_eof(anchor))
 		return 0;
-	/* The anchor comes from a process that knows more. */
+	/* The anchor comes from a process that already knows of a widening. */
 	if (anchor->da_buf[ANCHOR_PART] != BASE && !dir_is_widened(dir))
 		rc = layout_read(dir, DAOS_TX_NONE, &layout);
 	layout_put(layout);
@@ -282,7 +284,7 @@ dir_anchor_of(struct dfs_inode *dir, const char *name, daos_anchor_t *ret_anchor
 	return daos_der2errno(rc);
 }
 
-/* The extension gives up one bit, so that an offset stays below 2^63. */
+/* A position in the extension is halved, so that an offset stays below 2^63. */
 uint64_t
 dir_position(const struct dfs_inode *dir, const char *name)
 {

@@ -1,4 +1,7 @@
-/* The widening of a directory: the steps of README.md. It needs no mount, so it may outlive one. */
+/*
+ * Widening a directory: giving it a second object for its new names, by the steps of README.md.
+ * This needs no mount, so it can run in a job that outlives one.
+ */
 #include <endian.h>
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -21,7 +24,8 @@ struct widening {
 	char names[PAGE_BYTES];
 };
 
-/* List the base until it has so many names. */
+/* List the base and note the positions of its names, until there are `enough` or the listing
+ * ends. */
 static int
 positions_read(struct widening *w, daos_handle_t th, uint64_t enough)
 {

@@ -1,4 +1,9 @@
-/* Directories that spread as they grow: see README.md. Results are errno values, unless noted. */
+/*
+ * Directories that spread over more targets as they grow (README.md). A directory begins as one
+ * object, its base. When it widens, it gets a second one, its extension, and a layout that says
+ * which of them has a name. Each layout has a generation, which requests name. Results are errno
+ * values, unless noted.
+ */
 #ifndef CLIENT_DFS_WIDEN_H
 #define CLIENT_DFS_WIDEN_H
 
@@ -15,7 +20,7 @@ int dir_init(struct dfs_inode *dir);
 void dir_fini(struct dfs_inode *dir);
 /* Drop the cached layouts at unmount. */
 void layouts_forget(dfs_t *dfs);
-/* As far as the mount knows. */
+/* Has the directory widened, as far as the mount knows? */
 static inline bool
 dir_is_widened(const struct dfs_inode *dir)
 {
@@ -45,9 +50,11 @@ int dir_call(struct dfs_inode *dir, daos_handle_t th,
 	     int (*fn)(const struct dir_objects *objects, void *arg), void *arg);
 /* Call fn with a slot that has the id and the handle of the object that holds the name. */
 int slot_call(struct slot s, daos_handle_t th, int (*fn)(struct slot s, void *arg), void *arg);
-/* The same for an insert outside transactions, which is refused with -DER_NONEXIST. */
+/* The same for an insert outside transactions. There the targets report a changed layout as
+ * -DER_NONEXIST. */
 int slot_insert(struct slot s, int (*fn)(struct slot s, void *arg), void *arg);
-/* Call fn to list a part of one object, unless nothing follows the anchor. */
+/* Call fn to list the next names from the object in which the anchor lies. At the end of the
+ * listing it is not called. */
 int dir_list(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor,
 	     int (*fn)(daos_handle_t oh, daos_anchor_t *anchor, void *arg), void *arg);
 
@@ -69,12 +76,13 @@ bool dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position);
 
 /* --- budget.c --- */
 
-/* Remember what the replies on that handle of the directory have advised. */
+/* Remember the advice that the targets have sent with their replies on that handle: to widen the
+ * directory, or to keep data out of its entries. */
 void dir_advice_take(struct dfs_inode *dir, daos_handle_t oh);
 /* Should the directory's new files store their data in their arrays? dir may be NULL. */
 bool dir_is_over_budget(const struct dfs_inode *dir);
-/* Apply the budget of a moved file's new directory to the old one for a while, since more files
- * will follow. */
+/* A file has moved between these directories. If `to` is over its budget of bytes, treat `from` so
+ * too for a while, since more files will follow. */
 void dir_budget_extend(const struct dfs_inode *from, const struct dfs_inode *to);
 
 #endif

@@ -1,5 +1,6 @@
 /*
- * Computes the deltas of an update (server/ec/request/README.md).
+ * Computes the deltas of an update. A delta is the parity of a partly written stripe, with zeros
+ * for its other records (server/ec/request/README.md).
  *
  * The request sends each partial stripe from a private copy. A program that changed its buffer
  * during the call could otherwise spoil parity that also protects the data of earlier calls.
@@ -17,8 +18,8 @@
 #include "client/object/obj_internal.h"
 #include "proto/feature.h"
 
-/* The kernel cuts a write to a mount after 1 MiB of pages, so the rest of a long call may come as a
- * short one. */
+/* A short write that follows a long one gets deltas too. The kernel cuts a write to a mount after 1
+ * MiB of pages, so the rest of a long call may come as a short one. */
 bool
 ec_deltas_wanted(struct obj *obj, const struct obj_io *io)
 {

@@ -1,4 +1,7 @@
-/* RESERVE_GRANT: room on one target for the changes that a mount delays. */
+/*
+ * The request RESERVE_GRANT. It reserves space on one target for the changes that a mount delays
+ * (client/lib/grant.h).
+ */
 #define LOG_FACILITY "object"
 
 #include "base/time_units.h"

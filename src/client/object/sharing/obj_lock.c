@@ -1,4 +1,4 @@
-/* The request of obj_lock.h. */
+/* Sending the request about file locks (OPC_OBJ_LOCK) for libdfs. */
 #include "client/object/sharing/obj_lock.h"
 
 #include <string.h>

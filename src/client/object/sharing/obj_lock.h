@@ -1,4 +1,7 @@
-/* OPC_OBJ_LOCK, which libdaos exports for libdfs. Results are DER codes. */
+/*
+ * The request about file locks (OPC_OBJ_LOCK), which libdaos exports for libdfs. Results are DER
+ * codes.
+ */
 #ifndef CLIENT_OBJ_LOCK_H
 #define CLIENT_OBJ_LOCK_H
 

@@ -1,4 +1,7 @@
-/* The tokens of clients (proto/object/use_proto.h), and how long those have been silent. */
+/*
+ * The tokens that name clients (proto/object/use_proto.h), and asking how long such a client has
+ * been silent.
+ */
 #define LOG_FACILITY "object"
 
 #include "base/err.h"

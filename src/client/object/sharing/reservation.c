@@ -1,4 +1,7 @@
-/* The client's side of a reservation: see reservation.h. A second coroutine renews it. */
+/*
+ * Reserving space and quota on the targets for the time of one operation (reservation.h). A second
+ * coroutine renews the reservation meanwhile.
+ */
 #include "client/object/sharing/reservation.h"
 
 #include <daos_errno.h>
@@ -14,7 +17,8 @@ enum { RENEW_MS = RESERVE_LEASE_MS / 10, BUSY_TRIES = 10 };
 
 struct reservation {
 	struct op *op;
-	struct obj *any; /* stands for "objects" in requests to targets */
+	/* An arbitrary object, because every request to a target has to name one. */
+	struct obj *any;
 	uint64_t id;
 	struct reserved_target *targets;
 	uint32_t nr;
@@ -25,7 +29,7 @@ struct reservation {
 };
 
 struct request {
-	struct obj_rpc rpc; /* first */
+	struct obj_rpc rpc; /* must be the first member */
 	struct reserved_target *target;
 	struct obj_reserve m;
 };
@@ -65,7 +69,7 @@ takes_writes(const struct pool_map *map, const struct reserved_target *target)
 	return false;
 }
 
-/* With the accounts from `first` on, as many as fit. */
+/* Send one request to a target, with as many of its accounts from `first` on as fit. */
 static int co_fn
 request_send(struct reservation *r, struct reserved_target *t, enum reserve_op op, uint32_t first)
 {
@@ -103,7 +107,8 @@ space_ask(void *arg, uint32_t i)
 	return request_send(r, t, RESERVE_SPACE, t->account_nr);
 }
 
-/* A target that has forgotten the reservation gets it again at the next renewal. */
+/* Reserve the quotas on one target. A target that has forgotten the reservation gets it again at
+ * the next renewal. */
 static int co_fn
 quota_ask(void *arg, uint32_t i)
 {
@@ -116,7 +121,8 @@ quota_ask(void *arg, uint32_t i)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* After a restart the room may be gone. The updates then take their chances. */
+/* Renew the reservation on one target, and make it again if the target has forgotten it. After a
+ * restart the space may be gone. The updates then go on without a reservation, and may fail. */
 static int co_fn
 renew(void *arg, uint32_t i)
 {

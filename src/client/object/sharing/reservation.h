@@ -14,8 +14,8 @@ struct reserved_target {
 };
 
 /*
- * Reserve all of it, run fn, and give back what is left. fn does not run if there is too little:
- * -DER_NOSPACE or -DER_QUOTA_LIMIT.
+ * Reserve the space of all these targets, run fn, and give back what is left. If there is too
+ * little, fn does not run, and the result is -DER_NOSPACE or -DER_QUOTA_LIMIT.
  */
 int co_fn reservation_run(struct op *op, struct cont *cont, struct reserved_target *targets,
 			  uint32_t nr, int co_fn (*fn)(void *arg), void *arg);

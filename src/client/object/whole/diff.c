@@ -1,6 +1,7 @@
 /*
- * The differences between two snapshots are the union of what the targets report. The same targets
- * are asked as for the list of objects (oit.c). A new pool map starts the listing again.
+ * Listing the differences between two snapshots (diff.h). They are the union of what the targets
+ * report. The same targets are asked as for the list of objects (oit.c). A new pool map starts the
+ * listing again.
  */
 #define LOG_FACILITY "object"
 
@@ -27,7 +28,9 @@ struct listing {
 	struct obj_target *targets;
 	uint32_t target_nr;
 	bool degraded;
-	int fn_rc; /* kept apart, because some results of a reply make obj_rpc_run() repeat it */
+	/* The result of the caller's function. It is kept apart, because some results of a reply
+	 * make obj_rpc_run() repeat the request. */
+	int fn_rc;
 	daos_recx_t recxs[OBJ_DIFF_RECX_MAX];
 };
 

@@ -6,7 +6,7 @@
 
 struct dc_difference {
 	daos_obj_id_t oid;
-	bool only_parity;       /* EC aggregation may be the cause; any other is reported too */
+	bool only_parity;       /* only parity differs, so EC aggregation may be the cause */
 	const daos_key_t *dkey; /* NULL: somewhere in the object */
 	uint32_t recx_nr;       /* 0: anywhere in the dkey */
 	const daos_recx_t *recxs;
@@ -14,9 +14,9 @@ struct dc_difference {
 
 struct dc_diff {
 	daos_epoch_t lo, hi;
-	daos_obj_id_t oid;  /* not nil: only this object, with dkeys and extents */
+	daos_obj_id_t oid;  /* if not nil, report only this object, with dkeys and extents */
 	uint32_t key_types; /* otherwise a bit per enum daos_otype_t whose dkeys are wanted */
-	/* It must not call the library. An error ends the listing. */
+	/* Called for each difference. It must not call the library. An error ends the listing. */
 	int (*fn)(const struct dc_difference *d, void *arg);
 	void *arg;
 };

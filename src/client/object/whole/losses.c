@@ -1,4 +1,7 @@
-/* The client's part in the reset of lost groups: see client/lib/losses.h. */
+/*
+ * The client's part in the repair after a loss of data: asking about the losses, and resetting the
+ * lost groups so that they serve again (client/lib/losses.h).
+ */
 #include "client/object/whole/losses.h"
 
 #include <stdlib.h>
@@ -15,19 +18,21 @@ struct reset {
 	struct op *op;
 	struct cont *cont;
 	struct dc_losses losses;
-	struct loss_list exempt; /* for the service to record */
-	struct pool_map *map;    /* at least as new as losses */
-	/* Of a round of requests to all targets: */
+	/* The objects that the service is to record as those of programs. */
+	struct loss_list exempt;
+	struct pool_map *map; /* at least as new as losses */
+	/* These members belong to one round of requests to all targets. */
 	struct obj *any;
 	struct obj_target *targets;
 	uint32_t scopes;
-	uint64_t epoch;        /* the highest of their clocks */
-	struct codec_wr steps; /* that their replies have named */
+	uint64_t epoch;        /* the highest of the targets' clocks */
+	struct codec_wr steps; /* the further steps that the targets' replies have named */
 };
 
 /* --- the management service --- */
 
-/* With scopes it records their reset. The caller frees *ret_rep. */
+/* Ask the service about the container's losses. If `scopes` is not 0, it also records that those
+ * were reset. The caller frees *ret_rep. */
 static int co_fn
 service_call(const struct reset *r, uint32_t scopes, Mgmt__LossResetRep **ret_rep)
 {
@@ -184,7 +189,8 @@ target_call(void *arg, uint32_t i)
 	return pages_call((struct page){.reset = r}, &r->targets[i]);
 }
 
-/* The steps are a stack, so those of one group follow each other. */
+/* Carry out the last of r->steps. They are taken as from a stack, so that those of one group follow
+ * each other. */
 static int co_fn
 step_call(struct reset *r)
 {
@@ -231,7 +237,8 @@ struct call {
 	int co_fn (*fn)(struct op *op, struct obj *obj);
 };
 
-/* -DER_STALE: the map has changed. The round after the commit waits until all targets know it. */
+/* Run one round of the reset. Returns -DER_STALE if the map has changed, and another round is
+ * needed. The round after the service has recorded the reset waits until all targets know of it. */
 static int co_fn
 round_run(struct reset *r, const struct call *c)
 {

@@ -1,4 +1,4 @@
-/* The losses of a container, inside libdaos. */
+/* The calls of client/lib/losses.h as coroutines, for use inside libdaos. */
 #ifndef CLIENT_OBJECT_LOSSES_H
 #define CLIENT_OBJECT_LOSSES_H
 

@@ -58,24 +58,29 @@ enum {
 	    256, /* of its bytes, by which a leader's estimate of an update may be higher */
 };
 
-/* Of the container, or of a project directory. */
+/* What the rollback adds to the container, or to a project directory. */
 struct account_demand {
 	uint64_t bytes, file_nr;
-	int64_t net[QUOTA_UNIT_NR]; /* less what it removes; 0 unless is_weighed */
-	bool grows;                 /* some change is not exempt from quotas */
+	/* The change after deducting what the rollback removes. It is 0 unless demand.is_weighed is
+	 * set. */
+	int64_t net[QUOTA_UNIT_NR];
+	bool grows; /* some change is not exempt from quotas */
 };
 
 struct demand {
 	struct pool *pool;
 	struct cont *cont;
-	uint64_t sum_chunk;              /* bytes under one checksum; 0: there are none */
-	uint64_t thresh;                 /* values of this size go to the bulk tier; 0: none do */
+	/* The bytes that one checksum covers, or 0 without checksums. */
+	uint64_t sum_chunk;
+	/* Values of at least this size go to the bulk tier. With 0, none do. */
+	uint64_t thresh;
 	struct reserved_target *targets; /* by rank and index */
 	uint32_t nr, room;
 	struct account_demand *accounts; /* by project; 0 is the whole container */
 	uint32_t account_nr, account_room;
-	bool is_weighed;          /* the net changes are counted */
-	enum quota_excess excess; /* that the updates need */
+	bool is_weighed; /* the net changes are counted */
+	/* Which quotas the updates must be allowed to exceed. */
+	enum quota_excess excess;
 };
 
 int co_fn
@@ -137,7 +142,8 @@ account_add(struct account_demand *sum, struct account_demand more)
 	sum->grows |= more.grows;
 }
 
-/* A stand-in is a file only for its user. */
+/* Return the part of a demand that counts for the container. A stand-in counts as a file only for
+ * its user. */
 static struct account_demand
 of_container(const struct obj *obj, struct account_demand a)
 {
@@ -183,7 +189,7 @@ led_add(struct reserved_target *t, uint32_t project, struct account_demand more)
 	return 0;
 }
 
-/* The leader of an update charges it to the quotas, for all members. */
+/* Add a demand to the accounts of the update's leader, which charges the quotas for all members. */
 static int
 leader_add(struct demand *d, struct obj *obj, const daos_key_t *dkey, struct account_demand more)
 {
@@ -206,7 +212,7 @@ leader_add(struct demand *d, struct obj *obj, const daos_key_t *dkey, struct acc
 	return rc == 0 && project_of(obj->oid) != 0 ? led_add(t, project_of(obj->oid), more) : rc;
 }
 
-/* The heap rounds up to its sizes of objects. */
+/* Return the space that a value may take in the heap, which rounds sizes up. */
 static uint64_t
 in_heap(uint64_t bytes)
 {
@@ -226,7 +232,7 @@ value_add(const struct demand *d, struct reserved_target *t, uint64_t bytes)
 
 /* What one update or punch adds to each member of a group. */
 struct charge {
-	const daos_key_t *dkey; /* NULL: it is a punch of the object */
+	const daos_key_t *dkey; /* NULL for a punch of the whole object */
 	uint64_t index_bytes;
 	uint64_t bytes;   /* of a value that every member may get, or ... */
 	daos_recx_t recx; /* ... these records of an erasure-coded array */
@@ -234,8 +240,9 @@ struct charge {
 	bool grows; /* a quota can refuse it */
 };
 
-/* Of an erasure-coded array, a member keeps one cell of each whole stripe. A partial stripe goes to
- * the parity members as it is, and EC aggregation may then add a cell of parity. */
+/* Add what a member stores of an erasure-coded array. A member keeps one cell of each whole stripe.
+ * A partial stripe goes to the parity members as it is, and EC aggregation may then add a cell of
+ * parity. */
 static void
 stripes_add(const struct demand *d, struct reserved_target *t, const struct ec_layout *l,
 	    uint32_t member, const struct charge *c)
@@ -419,7 +426,8 @@ rank_is_down(struct pool *pool, uint32_t rank)
 	return down;
 }
 
-/* *ret_rep stays NULL if the rank has gone down meanwhile. */
+/* Ask for the free space of a rank's targets. *ret_rep stays NULL if the rank has gone down
+ * meanwhile. */
 static int co_fn
 rank_ask(struct op *op, struct pool *pool, uint32_t rank, Eng__PoolQueryRep **ret_rep)
 {
@@ -500,7 +508,8 @@ is_exempt(const struct account_demand *a)
 	return !a->grows && a->bytes <= EXEMPT_SUM_BYTES;
 }
 
-/* Beyond a quota, the servers take only so much from others than root (server/quota). */
+/* Would the servers let the rollback exceed a user's quota? Beyond a quota, they take only a
+ * limited amount from others than root (server/quota). */
 static bool
 may_exceed(const struct demand *d, enum quota_excess excess)
 {

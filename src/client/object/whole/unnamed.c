@@ -33,8 +33,8 @@ is_type_of_programs(uint32_t type)
 	       (type >= DAOS_OT_MULTI_LEXICAL && type <= DAOS_OT_ARRAY_ATTR);
 }
 
-/* Move the anchor to the first type of programs that is not below this one. False: there is none.
- */
+/* Move the anchor to the first type of programs that is not below `type`. Returns false if there is
+ * none. */
 static bool
 anchor_skip(daos_anchor_t *anchor, uint32_t type)
 {

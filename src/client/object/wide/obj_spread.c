@@ -24,10 +24,12 @@ enum { SLICE_MIN = 8 };
 struct spreading {
 	struct obj_spread *s;
 	uint32_t nr, slice_nr;
-	bool with_home;          /* it follows the groups in the only slice */
-	uint16_t *groups;        /* little-endian */
-	uint8_t *states;         /* enum spread_state */
-	struct op_ident *idents; /* of a punch that engines spread, else NULL */
+	/* The request also punches the home group, which follows the others in the only slice. */
+	bool with_home;
+	uint16_t *groups; /* little-endian */
+	uint8_t *states;  /* enum spread_state */
+	/* The request ids of a punch that the engines spread, or NULL. */
+	struct op_ident *idents;
 };
 
 struct slice {
@@ -128,7 +130,8 @@ slices_and_rest(struct spreading *all)
 	return rc != 0 ? rc : op_for_each(all->nr, OBJ_PAR_MAX, group_run, all);
 }
 
-/* Each group needs a request id of its own, because two groups may share a target. */
+/* Run a punch that the engines spread. Each group needs a request id of its own, because two groups
+ * may share a target. */
 static int co_fn
 punches_run(struct spreading *all)
 {

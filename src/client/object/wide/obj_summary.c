@@ -1,5 +1,6 @@
 /*
- * The client's half of summaries and append locks. server/object/wide/README.md has the protocol.
+ * The client's half of summaries and append locks. A summary is a record in an array's home group
+ * of the other groups that the array uses. server/object/wide/README.md has the protocol.
  */
 #define LOG_FACILITY "object"
 
@@ -21,7 +22,8 @@ obj_has_summary(const struct obj *obj)
 	return obj->cont->summaries && obj->shape.group_nr > 1 && summary_possible(obj->oid);
 }
 
-/* The summary object has its array's home group and leader, so the array's handle finds it. */
+/* Prepare a request to the leader of the summary. The summary object has the same home group and
+ * leader as its array, so the array's handle finds it. */
 static struct obj_rpc
 leader_rpc(struct op *op, struct obj *obj, uint32_t opc)
 {
@@ -266,7 +268,7 @@ obj_limit_lower(struct op *op, struct obj *obj, uint64_t dkey)
 
 /* --- reading a summary --- */
 
-/* Fetch the single value of a hidden object. -DER_NONEXIST: there is none. */
+/* Fetch the single value of a hidden object. Returns -DER_NONEXIST if there is none. */
 static int co_fn
 hidden_fetch(struct op *op, struct obj *obj, daos_obj_id_t oid, const char *dkey_name,
 	     const char *akey_name, struct iovec iov)

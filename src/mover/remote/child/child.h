@@ -1,6 +1,8 @@
 /*
- * daos_remote inside. It links only with the public API of DAOS 2.8, so that it also runs on the
- * libraries of DAOS. What only this project's libraries have, it reaches through struct extras.
+ * What the files of daos_remote share. That is the child process which serves the mover's requests
+ * in another system (../README.md). It links only with the public API of DAOS 2.8, so that it also
+ * runs on the libraries of DAOS. What only this project's libraries have, it reaches through struct
+ * extras.
  */
 #ifndef MOVER_REMOTE_CHILD_H
 #define MOVER_REMOTE_CHILD_H
@@ -25,7 +27,7 @@
 struct dfs_charged;
 struct dfs_new;
 
-/* Each is NULL if the libraries lack it. */
+/* The functions that only this project's libraries have. Each is NULL if the libraries lack it. */
 struct extras {
 	void (*check_permissions)(dfs_t *dfs);
 	int (*link)(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
@@ -72,7 +74,7 @@ struct handle {
 	dfs_obj_t *obj;
 	struct chunks chunks;
 	d_iov_t value;
-	daos_anchor_t anchor; /* of the listing of a node, for one request at a time */
+	daos_anchor_t anchor; /* a directory's listing; only one request uses it at a time */
 	atomic_bool listing;
 	atomic_uint ref_nr;
 };
@@ -95,8 +97,9 @@ struct request {
 	uint32_t held_nr;
 };
 
-/* What follows the handle of a request, in this order: the fields of these names. With OP_MORE the
- * operation reads further arguments, and calls request_end(). */
+/* Flags for the arguments that follow the handle of a request, in this order. They are decoded into
+ * the fields name, number, len and data. With OP_MORE, the operation reads further arguments
+ * itself, and calls request_end(). */
 enum { OP_NAME = 32, OP_NUMBER = 64, OP_LEN = 128, OP_DATA = 256, OP_MORE = 512 };
 
 /* fn returns the status: 0, an errno value or -DER_*. Several threads call it at once. */
@@ -118,7 +121,8 @@ int chunks_next_data(struct handle *file, daos_off_t *off);
 
 typedef void guest_fn(struct child *child, FILE *in, int out_fd);
 
-/* The socket through which further sessions reach the first child. Zero-initialise. */
+/* The socket through which the processes of further sessions pass their input and output to the
+ * first child. Zero-initialise. */
 struct invitation {
 	uuid_t id;
 	bool is_open;

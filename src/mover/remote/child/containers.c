@@ -1,4 +1,7 @@
-/* The child's requests for pools, containers, snapshots and mounts. */
+/*
+ * The requests for pools, containers, snapshots and mounts, as the child process executes them in
+ * the other system (../wire.h).
+ */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -81,7 +84,8 @@ op_cont_create(struct request *q)
 	return rc;
 }
 
-/* *nr: the room, and then how many exist. The reply is written only if they fit. */
+/* List the snapshots. *nr gives the number to make space for, and returns how many exist. The reply
+ * is written only if they fit. */
 static int
 snapshots_reply(struct request *q, daos_handle_t coh, int *nr)
 {

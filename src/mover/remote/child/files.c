@@ -1,4 +1,7 @@
-/* The child's requests for the files and directories of a mount. */
+/*
+ * The requests for the files and directories of a mount, as the child process executes them in the
+ * other system (../wire.h).
+ */
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -41,7 +44,7 @@ node_release(struct handle *h)
 	return dfs_release(h->obj);
 }
 
-/* Take obj if it has the type; 0 is any. */
+/* Reply with a handle for obj, if it has this type. Type 0 accepts any. */
 static int
 node_reply(struct request *q, dfs_obj_t *obj, mode_t type)
 {
@@ -171,7 +174,8 @@ op_open_path(struct request *q)
 	return rc != 0 ? rc : node_reply(q, obj, S_IFDIR);
 }
 
-/* After an error the mover asks again, and so meets the error where it can report it. */
+/* Add the beginning of a file to the reply. After an error it is left out. The mover then asks
+ * again, and so meets the error where it can report it. */
 static void
 head_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj)
 {
@@ -215,7 +219,7 @@ charged_read(struct request *q)
 	return codec_rd_left(&q->args) > 0 ? codec_rd_u32(&q->args) : 0;
 }
 
-/* Only root gives files away. */
+/* Is the new file for another user? Only root gives files away. */
 static bool
 is_for_another(const struct request *q, uid_t uid)
 {
@@ -272,7 +276,8 @@ op_special(struct request *q)
 	return rc != 0 ? rc : dfs_release(obj);
 }
 
-/* ENOTEMPTY: the file must have no extended attributes, but has inherited some. */
+/* Store a whole file. Returns ENOTEMPTY if it must have no extended attributes, but has inherited
+ * some. */
 static int
 op_put(struct request *q)
 {

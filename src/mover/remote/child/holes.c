@@ -16,7 +16,8 @@
 #include "mover/objects_source.h"
 #include "mover/remote/child/child.h"
 
-enum { LIST_WAIT_S = 1 }; /* for another thread's listing; the mover then reads the block */
+/* The wait for another thread's listing. After it the mover reads the block instead. */
+enum { LIST_WAIT_S = 1 };
 
 /* Return the index of the first key that is not below this one. */
 static size_t

@@ -14,7 +14,8 @@
 	"The daos command starts this program for an address HOST:daos://POOL/CONTAINER, and\n"    \
 	"talks to it on its standard input and output. See daos_remote(1).\n"
 
-/* Other libraries could have one of the names with another meaning, but not the first as well. */
+/* Look up the calls that only this project's libraries have. Other libraries could have one of the
+ * names with another meaning, so none is used unless the first exists too. */
 static struct extras
 extras_find(void)
 {

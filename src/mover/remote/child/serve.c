@@ -16,7 +16,7 @@ enum { THREADS_MAX = 16, GUEST_THREADS_MAX = 3, HANDLES_MAX = 1 << 20, SLOTS_MIN
 
 /* A handle's number is the slot's index, with its generation in the upper half. */
 struct slot {
-	struct handle *handle; /* NULL: free */
+	struct handle *handle; /* NULL if the slot is free */
 	uint32_t generation, next_free;
 };
 
@@ -38,15 +38,15 @@ struct stream {
 
 struct child {
 	const struct extras *extras;
-	struct stream first;   /* its end is that of the child */
-	atomic_uint timeout_s; /* of the mover's silence; 0: none */
+	struct stream first;   /* when this session ends, so does the child */
+	atomic_uint timeout_s; /* how long the mover may be silent, or 0 for ever */
 	atomic_bool invites;
 	struct invitation invitation;
 	atomic_int host_fd; /* a socket to the child that this process has joined, or -1 */
 
 	pthread_mutex_t slot_lock; /* guards the rest */
 	struct slot *slots;
-	uint32_t slot_nr, first_free; /* slot_nr: none is free */
+	uint32_t slot_nr, first_free; /* first_free equals slot_nr if none is free */
 };
 
 /* --- handles --- */
@@ -67,7 +67,8 @@ handle_put(struct handle *h)
 	return first_rc;
 }
 
-/* With removes, the caller gets the reference of the slot. */
+/* Get a reference to the handle with this number. With `removes`, its slot is freed, and the caller
+ * gets the slot's reference. */
 static struct handle *
 handle_get(struct child *c, uint64_t number, bool removes)
 {
@@ -103,7 +104,7 @@ slots_grow_locked(struct child *c)
 	return true;
 }
 
-/* Returns 0 if there is no room. */
+/* Give a handle a slot, and return its number, or 0 if no slot is left. */
 static uint64_t
 slot_take(struct child *c, struct handle *h)
 {
@@ -363,7 +364,8 @@ thread_run(void *arg)
 		reply_write(s, h.id, request_run(&q, (uint32_t)h.code), &q.reply);
 		codec_wr_fini(&q.reply);
 		free(body);
-		/* What libdfs has left for later stands still while this thread waits for input. */
+		/* Finish the work that libdfs has left for later. It would stand still while this
+		 * thread waits for input. */
 		if (s->child->extras->later_wait != NULL)
 			s->child->extras->later_wait(0);
 	}

@@ -1,10 +1,10 @@
 /*
- * Names on which something is mounted. The library works on a path's last name without the kernel,
- * so it would reach the file below such a mount.
+ * Recognizing the names on which something is mounted. The library works on a path's last name
+ * without the kernel, so it would reach the file below such a mount.
  *
  * The library keeps the last names of all mount points, as bits by their hash, and leaves those
- * names to the kernel in every directory. One poll() tells whether the mount table has changed.
- * The kernel tells that only once for each descriptor, so each context has its own table.
+ * names to the kernel in every directory. One poll() tells whether the mount table has changed. The
+ * kernel tells that only once for each descriptor, so each context (../guard.h) has its own table.
  */
 #include <poll.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 enum { BIT_NR = 1 << 16, ID_FIELD = 0, POINT_FIELD = 4, ESCAPE_LEN = 3 };
 
 struct mount_table {
-	uint64_t version;         /* a hash of the text, so equal tables have the same */
+	uint64_t version;         /* a hash of the text, so equal tables have the same version */
 	uint64_t last_missing_id; /* a mount that the table lacked although it was just read */
 	uint64_t name_bits[BIT_NR / 64], id_bits[BIT_NR / 64];
 };
@@ -37,7 +37,7 @@ name_bit(const char *name)
 	return il_name_hash(0, name) >> 32;
 }
 
-/* Where the reading of a line of mountinfo stands. */
+/* The state of parsing one line of mountinfo. */
 struct line {
 	uint32_t field, len;
 	uint32_t escape_left; /* octal digits */

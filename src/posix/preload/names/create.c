@@ -4,6 +4,15 @@
  * The kernel holds the directory's lock during a create request. While others create files in the
  * directory too, the library therefore opens the name without O_CREAT, and has dfuse create the
  * file in the lookup (fuse/bypass/open.c).
+ *
+ * A create needs five FUSE requests: the lookup, the create, the flush, the release, and the
+ * attributes of the directory, whose time each create changes. The flush stays, because only that
+ * request ends the fcntl locks of a process, and stores its mapped pages and the file's time.
+ *
+ * A lone create therefore costs what it does on the mount, because its round trip cannot overlap
+ * those requests. An ordinary lookup cannot begin it, since that looks the same when the kernel has
+ * refused the create. Nor can dfuse answer before the servers do, since the kernel would show the
+ * name to other processes before other nodes can find it.
  */
 #include <string.h>
 
@@ -18,13 +27,13 @@ struct creation {
 	mode_t mode;
 	bool may_look_up; /* the lookup may create the file */
 	bool shared;
-	_Atomic uint64_t *creators; /* that counts this call, or NULL */
+	_Atomic uint64_t *creators; /* the counter that includes this call, or NULL */
 };
 
-/* --- counting a directory's creators: the upper half of the word says until when, so that a killed
- * process does not count for ever --- */
+/* --- counting the processes that create files in a directory. The upper half of the word says
+ * until when the count is valid, so that a killed process does not count for ever. --- */
 
-/* Returns whether there are others. */
+/* Count this call. Returns whether others are creating files there too. */
 static bool
 creator_enter(struct creation *c)
 {
@@ -54,7 +63,8 @@ creator_leave(const struct creation *c)
 
 /* --- opening --- */
 
-/* Without O_CREAT, the kernel checks the new file's own permissions. */
+/* Decide whether the lookup may create the file. Its mode must allow reading and writing, because
+ * without O_CREAT the kernel checks the new file's own permissions. */
 static int
 directory_check(struct name *n, void *arg)
 {
@@ -70,6 +80,8 @@ directory_check(struct name *n, void *arg)
 	return 0;
 }
 
+/* Call open() after telling dfuse its purpose in a mailbox. *ret_ino gets the number of the file if
+ * dfuse has created one. */
 static int
 open_told(const struct creation *c, enum il_purpose purpose, int flags, uint64_t *ret_ino)
 {
@@ -96,7 +108,8 @@ open_told(const struct creation *c, enum il_purpose purpose, int flags, uint64_t
 	return fd;
 }
 
-/* A failed open() leaves no file. The kernel may refuse one whose ACL is inherited, for example. */
+/* Create the file in the lookup of an open() without O_CREAT. If that open() fails, the file is
+ * removed again. The kernel may refuse one whose ACL is inherited, for example. */
 static int
 create_in_lookup(const struct creation *c)
 {
@@ -113,7 +126,7 @@ create_in_lookup(const struct creation *c)
 	return result_of(EBUSY);
 }
 
-/* After a refusal the caller makes the program's own call. */
+/* After false, the caller makes the program's own call. */
 bool
 names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 {
@@ -143,7 +156,8 @@ names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 		   ? create_in_lookup(&c)
 		   : open_told(&c, IL_INSERTS, flags | O_EXCL, &ino);
 	creator_leave(&c);
-	/* After these the call has waited, and may have made the file. */
+	/* After these errors the call has waited, and may have made the file, so it is not
+	 * repeated. */
 	if (*ret < 0 && (errno == EIO || errno == EINTR))
 		return true;
 	if (*ret < 0 && errno == EEXIST && (flags & O_EXCL) != 0)

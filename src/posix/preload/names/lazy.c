@@ -25,7 +25,7 @@ struct lazy {
 	char path[];
 };
 
-/* By descriptor. A lock is taken only in a guard. */
+/* The lazy files, by descriptor. Their locks are taken only inside guard_run(). */
 static struct {
 	_Alignas(64) pthread_mutex_t lock;
 	struct lazy *_Atomic file;
@@ -55,7 +55,7 @@ lazy_free(struct lazy *l)
 	free(l);
 }
 
-/* With the lock. */
+/* Free the lazy file of a descriptor, if it has one. The caller holds its lock. */
 static void
 forget(int fd)
 {
@@ -97,7 +97,8 @@ first_placeholder_make(const struct name *n)
 		close(hidden);
 }
 
-/* Returns the lowest free descriptor, or -1. A raw call may have replaced the first one. */
+/* Make a placeholder with the lowest free descriptor, or return -1. The copy is checked, because a
+ * raw system call may have replaced first_placeholder. */
 static int
 placeholder_open(const struct name *n, int flags)
 {
@@ -127,7 +128,8 @@ struct use {
 	int err;
 };
 
-/* The program may have closed the placeholder in a way that no wrapper sees. */
+/* Run u->work on the descriptor's lazy file, or forget that file if there is no work. It also
+ * forgets it if the program has closed the placeholder in a way that no wrapper sees. */
 static void
 use_guarded(void *arg)
 {
@@ -152,8 +154,13 @@ use_run(struct use *u)
 	return is_lazy(u->fd) && guard_run(use_guarded, u) && u->served;
 }
 
-/* False: the path no longer leads to the file, which stays lazy. Closing the spare descriptor would
- * end the process's locks on the file, but taking one has ended all lazy descriptors. */
+/*
+ * Open the file on the mount, and put that descriptor in the placeholder's place. Returns false if
+ * the path no longer leads to the file, which then stays lazy.
+ *
+ * Closing the spare descriptor would end the process's locks on the file. But there are none,
+ * because taking a lock ends all lazy descriptors first.
+ */
 static bool
 give_to_kernel(struct lazy *l, struct use *u)
 {
@@ -225,7 +232,8 @@ lazy_exit(void)
 			guard_run(closings_send, m->dfs);
 }
 
-/* The kernel may have changed pages of a file that is open on the mount. */
+/* Must the mount serve this file? The library serves only plain small files. A file that is open on
+ * the mount is excluded too, because the kernel may have changed its pages. */
 static bool
 needs_mount(const struct lazy *l)
 {
@@ -271,8 +279,8 @@ write_small(struct lazy *l, struct use *u)
 	return err;
 }
 
-/* Without the kernel's descriptor, the process goes on as a client of its own. No fence would stop
- * its writes, though. */
+/* Serve a read or write, or pass the file to the kernel and return false. If that is impossible,
+ * the process goes on as a client of its own. No fence would stop its writes, though. */
 static bool
 io_work(struct lazy *l, struct use *u)
 {
@@ -366,7 +374,7 @@ lazy_stat(int fd, const char *path, struct statx *ret_stx, int *ret)
 	return true;
 }
 
-/* Every write has been durable. */
+/* Serve fsync(). There is nothing to store, because every write was durable when it returned. */
 static bool
 sync_work(struct lazy *l, struct use *u)
 {
@@ -392,7 +400,8 @@ create_run(struct change *c)
 					&(struct stat){0});
 }
 
-/* Only the kernel checks groups and ACLs. */
+/* Open an existing file for reading. Returns PASS unless its mode alone allows that, because only
+ * the kernel checks groups and ACLs. */
 static int
 existing_open(struct name *n, struct lazy *l)
 {
@@ -417,7 +426,8 @@ existing_open(struct name *n, struct lazy *l)
 	return 0;
 }
 
-/* A child must not use its parent's files. A lock may belong to a thread that it does not have. */
+/* Reset the table in a child of fork(). The child must not use its parent's files, and a lock may
+ * belong to a thread that it does not have. */
 static void
 forked(void)
 {
@@ -425,7 +435,8 @@ forked(void)
 	first_placeholder = -1;
 }
 
-/* This is later than libdfs has registered, so it runs before libdfs takes its locks. */
+/* Register the handlers for fork(). That happens after libdfs has registered its own, so
+ * lazy_end_all() runs before libdfs takes its locks. */
 static void
 fork_register(void)
 {
@@ -487,7 +498,7 @@ open_work(struct name *n, void *arg)
 	return 0;
 }
 
-/* The process must be able to open the file again, by the same path. */
+/* A file is opened lazily only if the process can open it again later, by the same path. */
 bool
 lazy_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 {

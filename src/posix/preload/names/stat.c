@@ -47,8 +47,9 @@ statx_fill(const struct name *n, const struct stat *st, daos_obj_id_t oid, struc
 	stx->stx_attributes_mask = n->stx.stx_attributes_mask;
 }
 
-/* The kernel follows links. dfuse follows links to other containers, and knows the size of a file
- * whose writes it delays, and the time of a directory. */
+/* Get the attributes from the servers. Returns PASS for what only the mount can answer: the kernel
+ * follows symbolic links, and dfuse follows links to other containers, knows the size of a file
+ * whose writes it delays, and knows the time of a directory. */
 static int
 stat_fetch(const struct name *n, struct statx *stx)
 {

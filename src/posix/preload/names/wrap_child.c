@@ -1,6 +1,7 @@
 /*
  * The calls that make a child without the handlers of fork(). The child cannot use a lazy
- * descriptor, so all become the kernel's first. ../wrap_exec.c has posix_spawn().
+ * descriptor (lazy.c), so the kernel first opens the files of all of them. ../wrap_exec.c has
+ * posix_spawn().
  */
 #include "posix/preload/names/names.h"
 
@@ -57,7 +58,8 @@ vfork_prepare(void)
 	return real_function(REAL_vfork);
 }
 
-/* The child of vfork() would destroy the frame of a wrapper, so this one leaves by a jump. */
+/* The child of vfork() would destroy the stack frame of a wrapper in C. So this wrapper is in
+ * assembly, and jumps to the real function. */
 #if defined(__x86_64__)
 #define VFORK_CODE "endbr64; sub $8, %rsp; call vfork_prepare; add $8, %rsp; jmp *%rax"
 #elif defined(__aarch64__)

@@ -45,7 +45,7 @@ wrap_syncfs(int fd)
 }
 WRAP(syncfs, wrap_syncfs);
 
-/* --- the C library writes these by internal calls --- */
+/* --- the C library writes to the descriptor by internal calls, which no wrapper sees --- */
 
 static int
 wrap_vdprintf(int fd, const char *format, va_list args)

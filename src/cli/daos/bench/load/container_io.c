@@ -37,7 +37,8 @@ create(const char *name)
 
 static const struct load {
 	const char *name;
-	void (*by_name)(const char *name); /* NULL: it moves data */
+	/* The operation on a name; NULL for a load that moves data. */
+	void (*by_name)(const char *name);
 	const char *file;
 	uint32_t bytes;
 	bool writes, is_scattered;

@@ -1,6 +1,7 @@
 /*
- * How a program reaches a container: way_dfs.c or way_posix.c. A failure ends the program. Names
- * are those in the directory of the thread's last way_enter().
+ * The file operations of the benchmark's load program. way_dfs.c implements them with libdfs, and
+ * way_posix.c with system calls. A failure ends the program. Names are those in the directory of
+ * the thread's last way_enter().
  */
 #ifndef BENCH_WAY_H
 #define BENCH_WAY_H
@@ -13,10 +14,10 @@ union way_file {
 };
 
 extern const char way_usage[];
-/* Only takes the arguments. False: they are wrong. */
+/* Read the arguments, without connecting. Returns false if they are wrong. */
 bool way_init(int argc, char **argv);
-/* A name in the root is created if it is missing; an absolute path in the container must exist. The
- * first call connects. */
+/* Make a directory the thread's current one. A name in the root is created if it is missing; an
+ * absolute path in the container must exist. The first call connects. */
 void way_enter(const char *name);
 union way_file way_open(const char *name, int flags);
 void way_transfer(union way_file file, bool write, void *buf, uint64_t len, uint64_t off);

@@ -1,4 +1,4 @@
-/* way.h through libdfs. */
+/* The file operations of the benchmark's load program (way.h), implemented with libdfs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,4 +1,7 @@
-/* way.h through system calls, with absolute paths as mdtest uses them. */
+/*
+ * The file operations of the benchmark's load program (way.h), implemented with system calls. They
+ * use absolute paths, as mdtest does.
+ */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,7 @@
-/* A helper's side of a change: announcing it, and recording what its requests have stored. */
+/*
+ * A helper's side of a change of names (README.md). The helper announces the change in the memory
+ * that it shares with the mount, makes it, and records there what its requests have stored.
+ */
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/delegation/helper/hooks.h"
@@ -6,6 +9,7 @@
 
 enum { CLAIM_TRIES = 16 };
 
+/* The state of a running dfs_helper_run(). */
 struct calling {
 	struct dc_deputy deputy;
 	const struct dfs_helper_call *call;
@@ -15,10 +19,12 @@ struct calling {
 		uint64_t born_ns;
 		struct dfs_entry e;
 	} pending[2];
+	/* A request has failed, but may have been executed. */
 	bool in_doubt;
 	int rc;
 };
 
+/* Return the running dfs_helper_run(), or NULL. */
 static struct calling *
 calling_of(const dfs_t *dfs)
 {
@@ -35,8 +41,9 @@ helper_yields(const dfs_t *dfs)
 	return c != NULL && !c->call->insists;
 }
 
-/* The targets do not know which files the mount has opened under a read delegation. The mount also
- * recalls a file whose writes another node delays. */
+/* The mount has to make the change if it has the file open, because the targets do not know which
+ * files it has opened under a read delegation. It also has to if another node delays the file's
+ * writes, because only the mount recalls those. */
 int
 helper_entry_check(const dfs_t *dfs, const struct dfs_entry *e)
 {
@@ -89,6 +96,7 @@ helper_request_end(const dfs_t *dfs, int rc)
 	}
 }
 
+/* Find a free record in the shared memory, and lock it. Returns NULL if there is none. */
 static struct shared_change *
 change_claim(struct dfs_shared *s)
 {
@@ -104,8 +112,8 @@ change_claim(struct dfs_shared *s)
 	return NULL;
 }
 
-/* The mount counts an open file and then follows, so one of the two sides sees the other. Returns
- * whether the call may go on. */
+/* Announce the call. Returns false if the mount may have one of its files open. The mount first
+ * counts an open file and then reads the announcements, so one of the two sides sees the other. */
 static bool
 announce(const struct dfs_helper_call *call, struct shared_change *c)
 {
@@ -156,7 +164,7 @@ dfs_helper_run(const struct dfs_helper_call *call)
 
 		dfs_obj_known(call->dirs[i], &known);
 		c.change->slots[i].time_ns = known.changed_ns;
-		/* The directory's time is not noted then. */
+		/* A call that has failed after a change has not recorded the directory's time. */
 		c.in_doubt |= c.rc != 0 && c.change->slots[i].outcome != OUTCOME_SAME;
 	}
 	shared_post(call->shared, c.change, c.in_doubt ? SHARED_IN_DOUBT : SHARED_ENDED);

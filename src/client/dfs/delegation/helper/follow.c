@@ -1,4 +1,7 @@
-/* The mount's side of its helpers' changes: its cache treats them as its own direct ones. */
+/*
+ * The mount's side of its helpers' changes of names (README.md). It reads their announcements from
+ * the shared memory, and updates its cache as it would for a change of its own.
+ */
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/delegation/helper/hooks.h"
@@ -15,10 +18,13 @@ struct followed {
 
 struct helpers {
 	struct dfs_shared *shared;
-	pthread_mutex_t lock; /* of all below; it comes before the lock of the delegations */
+	/* Guards the fields below. It is taken before the lock of the delegations. */
+	pthread_mutex_t lock;
 	_Atomic bool admitted;
 	struct followed calls[SHARED_CHANGE_NR];
-	struct activity { /* by the key of a name or a directory */
+	/* By the hash of a name or a directory: the calls under way, and when the last one
+	 * ended. */
+	struct activity {
 		_Atomic uint32_t nr;
 		_Atomic uint64_t ended_ns;
 	} activities[ACTIVITY_NR];
@@ -165,8 +171,8 @@ call_end(dfs_t *dfs, struct followed *f, struct shared_change *c)
 
 /* --- all calls --- */
 
-/* Add the beginnings of the posted calls to the events. With ends, also take their bits and add
- * their ends. */
+/* Add the beginnings of the posted calls to h->events. With `ends`, also clear their bits in the
+ * shared memory, and add the ends of those that have ended. */
 static void
 events_collect(struct helpers *h, bool ends)
 {
@@ -199,7 +205,8 @@ event_compare(const void *first, const void *second)
 	return (a->nr > b->nr) - (a->nr < b->nr);
 }
 
-/* The second pass finds every call that has begun before one of the collected ends. */
+/* The beginnings and ends are applied in the order in which they happened. The second pass finds
+ * every call that has begun before one of the collected ends. */
 void
 dfs_helpers_follow(dfs_t *dfs)
 {

@@ -1,10 +1,14 @@
-/* Letting other processes of the node work under a mount's delegations (README.md). */
+/*
+ * Letting other processes of the node work under a mount's delegations (README.md). Such a process
+ * is a helper. It announces each change of a name in shared memory, and the mount follows that: it
+ * applies the change to its cache.
+ */
 #ifndef CLIENT_DFS_HELPER_HELPER_H
 #define CLIENT_DFS_HELPER_HELPER_H
 
 #include "client/dfs/core/helper_memory.h"
 
-/* A name that a helper has taken away. */
+/* A name that a helper has removed or renamed. */
 struct dfs_gone_name {
 	struct dfs_gone_name *next;
 	uint64_t gone_ns; /* monotonic: when the mount learned that */
@@ -12,16 +16,17 @@ struct dfs_gone_name {
 	char name[];
 };
 
+/* A helper's call that changes one or two names. */
 struct dfs_helper_call {
 	struct dfs_shared *shared;
 	uint32_t nr;
 	dfs_obj_t *dirs[2];
 	const char *names[2];
 	bool of_files; /* as in struct shared_change */
-	bool insists;  /* it goes on if the target says that a file is open */
+	bool insists;  /* go on even if the target says that a file is open */
 	/* May the call move or remove this entry? May be NULL. */
 	bool (*permits)(void *arg, const struct dfs_entry *e);
-	/* It runs once the mount can know of the call, and returns an errno value. */
+	/* Make the change, and return an errno value. It is called after the announcement. */
 	int (*run)(void *arg);
 	void *arg;
 };
@@ -30,20 +35,22 @@ struct dfs_helper_call {
 
 /* --- for the mount --- */
 
-/* Begin to count open files in shared, which is zero. Call before the mount has any. A mount that
- * delays changes of names can have no helpers. */
+/* Begin to count open files in `shared`, which must be all zeros. Call before the mount has any
+ * open file. ENOTSUP: the mount delays changes of names, and so can have no helpers. */
 int dfs_helpers_begin(dfs_t *dfs, struct dfs_shared *shared);
 /* Begin to publish the cache. Call before a helper gets the memory. */
 void dfs_helpers_admit(dfs_t *dfs);
 /* Apply what the helpers have posted. Call at the beginning of every call. It never waits. */
 void dfs_helpers_follow(dfs_t *dfs);
-/* Follow, and tell whether a helper may have changed this name or directory since then. */
+/* Call dfs_helpers_follow(), and tell whether a helper may have changed this name or directory
+ * since since_ns. */
 bool dfs_helpers_changed(dfs_t *dfs, struct shared_key key, uint64_t since_ns);
 /* End the calls of helpers that have died, and return whether others are under way. The caller
  * frees the list of the names that have gone since the last call. */
 bool dfs_helpers_tend(dfs_t *dfs, struct dfs_gone_name **ret_gone);
-/* Publish the entry of a directory. False unless a delegation covers it under this name. parent is
- * NULL for the root. */
+/* Publish the entry of a directory, and get a proof by which a helper can check that it is
+ * unchanged. Returns false unless a delegation covers it under this name. parent is NULL for the
+ * root. */
 bool dfs_dir_prove(dfs_obj_t *dir, dfs_obj_t *parent, const char *name,
 		   struct shared_proof *ret_proof);
 

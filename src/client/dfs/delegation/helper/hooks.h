@@ -1,4 +1,8 @@
-/* What the rest of libdfs tells this folder. Without helpers, these functions do nothing. */
+/*
+ * The calls by which the rest of libdfs keeps a mount and its helpers in step (README.md). To
+ * publish is to copy to the memory that they share, and to withdraw is to make such a copy invalid.
+ * Without helpers, these functions do nothing.
+ */
 #ifndef CLIENT_DFS_HELPER_HOOKS_H
 #define CLIENT_DFS_HELPER_HOOKS_H
 
@@ -20,7 +24,7 @@ void helpers_free(dfs_t *dfs);
 /* Publish an item of this directory, unless it is published. */
 void item_publish(struct delegs *r, struct item *item, daos_obj_id_t dir);
 void item_withdraw(struct delegs *r, struct item *item);
-/* Publish when a delegation ends; with 0, it has ended. */
+/* Publish the time at which a delegation's lease ends. With until_ns 0, it has ended. */
 void lease_publish(struct delegs *r, const struct cached *c, uint64_t until_ns);
 bool lease_is_published(const struct delegs *r, const struct cached *c);
 

@@ -1,4 +1,7 @@
-/* Copying the mount's cache and its leases into the memory that it shares with its helpers. */
+/*
+ * Publishing the mount's cached entries and its leases: copying them into the memory that it shares
+ * with its helpers (README.md, ../../core/helper_memory.h).
+ */
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/core/superblock.h"
@@ -6,8 +9,10 @@
 #include "client/dfs/delegation/helper/hooks.h"
 
 enum {
-	CLOCK_LAG_MS = 20,   /* helpers read a coarse clock */
-	LEASE_GRAIN_MS = 64, /* so that few renewals write to memory that all helpers read */
+	CLOCK_LAG_MS = 20, /* helpers read a coarse clock */
+	/* Leases are rounded down to this, so that few renewals write to memory that all helpers
+	 * read. */
+	LEASE_GRAIN_MS = 64,
 };
 
 static uint64_t
@@ -44,7 +49,7 @@ lease_is_published(const struct delegs *r, const struct cached *c)
 	return r->shared != NULL && r->shared->leases[lease % SHARED_LEASE_NR] >> 32 == lease >> 32;
 }
 
-/* False: stat() needs more than the entry. */
+/* Fill the attributes that helpers may use. Returns false if stat() needs more than the entry. */
 static bool
 attrs_get(const dfs_t *dfs, const struct dfs_entry *e, struct shared_attrs *attrs)
 {
@@ -103,7 +108,7 @@ item_publish(struct delegs *r, struct item *item, daos_obj_id_t dir)
 	item->shared_seq = ++name->seq;
 }
 
-/* Another item may have taken its place. */
+/* The exchange fails if another item has replaced the copy meanwhile. */
 void
 item_withdraw(struct delegs *r, struct item *item)
 {

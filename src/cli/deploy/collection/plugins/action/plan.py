@@ -1,4 +1,6 @@
-"""Makes the plan from the surveys, and fails with all the problems that it finds. With "networks", it lists what the hosts must try."""
+"""Makes the plan from the surveys of the hosts, and fails with all the problems that it finds.
+
+With "networks", it only lists the servers' addresses that each host must try to reach before the plan is made."""
 from pathlib import Path
 
 from ..module_utils.common import Json, Refusal

@@ -1,4 +1,4 @@
-"""What the administrator's machine and the hosts share. It needs only Python's standard library."""
+"""The constants and helpers that the administrator's machine and the hosts share. It needs only Python's standard library."""
 import hashlib
 import os
 import shutil
@@ -24,7 +24,7 @@ SAFE_FINDINGS = {"system_not_upgraded", "pool_not_upgraded", "certificate_ends",
 
 
 class Refusal(Exception):
-    """Its text tells the administrator what is wrong and what to do."""
+    """An expected failure. Its text tells the administrator what is wrong and what to do."""
 
 
 def replace_file(path: Path, content: str, mode: int, owner: str = "") -> None:
@@ -42,7 +42,9 @@ def replace_file(path: Path, content: str, mode: int, owner: str = "") -> None:
 
 
 def confirm_file(path: Path, content: str, replaces: str) -> None:
-    """Refuses a file that another run has written since the survey, which saw the digest "replaces". A package may have added a sample."""
+    """Refuses to go on if another run has written the file since the survey, which saw the digest "replaces".
+
+    A file without our mark does not count, because a package may have added a sample."""
     if not path.is_file():
         return
     present = path.read_bytes()
@@ -64,7 +66,7 @@ def address_of(member: Json) -> str:
 
 
 def major(release: object) -> int:
-    """Returns 0 for a release that is named by its commit."""
+    """Returns the major version of a release, or 0 for one that is named by its commit."""
     number, dot, _ = str(release).partition(".")
     return int(number) if dot and number.isdigit() else 0
 
@@ -74,12 +76,14 @@ def has_finding(system: Json, kind: str) -> bool:
 
 
 def outage(system: Json) -> list[str]:
-    """Returns the finding that the management service does not answer. "members" then has only the ranks of one server."""
+    """Returns the text of the finding that the management service does not answer, if there is one.
+
+    During such an outage, system["members"] has only the ranks of one server."""
     return [finding["text"] for finding in system["findings"] if finding["kind"] == "service_down"]
 
 
 def warnings(system: Json, unsafe: bool = False) -> list[str]:
-    """Returns the findings of "dmg system query" that make a restart unsafe, or the others, each with its remedy."""
+    """Returns findings of "dmg system query", each with its remedy: with unsafe those that make a restart unsafe, or else the others."""
     is_small = len({member["fault_domain"] for member in system["members"]}) < 3  # its service is always degraded
     return [finding["text"] + (f" Run: {finding['command']}" if finding["command"] else "") for finding in system["findings"]
             if finding["severity"] != "notice" and not (is_small and finding["kind"] == "service_degraded") and

@@ -1,4 +1,4 @@
-"""What the drives of a host hold."""
+"""Finds out what the drives of a host hold, and erases them."""
 import contextlib
 import fcntl
 import json
@@ -26,13 +26,17 @@ def is_restored() -> bool:
 
 
 def own_sets() -> list[str]:
-    """Returns the UUIDs with which this host's engines label their drives. Until it joins, a restored one may be another system's."""
+    """Returns the UUIDs with which this host's engines label their drives.
+
+    A restored engine is left out until it has joined, because it may belong to another system."""
     return [str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set")
             if file.stat().st_size == 16 and not file.with_name(RESTORED).exists()]
 
 
 def engine_uuids() -> list[str]:
-    """Returns the UUID that follows the head of each copy of a superblock. Those of encrypted storage match no member."""
+    """Returns the UUIDs of this host's engines, as both copies of each superblock have them.
+
+    With encrypted storage the bytes are not readable, and so match no member."""
     found = {file.read_bytes()[at:at + 16] for file in Path(STATE).glob("daos_engine*/engine.sb") for at in (32, 65536 + 32)}
     return sorted(str(uuid.UUID(bytes=one)) for one in found if len(one) == 16 and any(one))
 
@@ -55,7 +59,7 @@ def identity(entry: Path) -> Json:
 
 
 def looks_empty(path: str) -> bool:
-    """Reads samples from the start to the end of a drive. An erased drive returns all zeros or all ones."""
+    """Tells whether samples from the start to the end of a drive have only zeros and ones, as those of an erased drive do."""
     try:
         with open(path, "rb") as drive:
             last = max(0, drive.seek(0, os.SEEK_END) - SAMPLE_BYTES)

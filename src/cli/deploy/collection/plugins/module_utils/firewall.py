@@ -1,4 +1,4 @@
-"""firewalld on a host."""
+"""Reads the state of firewalld on a host, and opens ports in it."""
 import re
 import shutil
 

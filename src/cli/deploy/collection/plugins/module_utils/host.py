@@ -28,7 +28,9 @@ def lock(directory: Path, seconds: float) -> None:
 
 
 def serve(module: Any, work: Callable[..., Json], changes: bool = True) -> None:
-    """Calls work with the module's parameters. It first waits for a module that an interrupted run has left running."""
+    """Runs a module: calls work with its parameters, and reports the result.
+
+    It first waits for a module that an interrupted run has left running."""
     os.umask(0o022)
     os.chdir("/")
     os.environ.update(LC_ALL="C.UTF-8", DEBIAN_FRONTEND="noninteractive", NEEDRESTART_SUSPEND="1",
@@ -65,7 +67,9 @@ def run(*command: Any, **options: Any) -> str:
 
 
 def ends_within(seconds: float, *command: str) -> bool:
-    """Runs a command like run(), but kills it after that time. It does not wait then, because a hung mount can delay even SIGKILL."""
+    """Runs a command like run(), and tells whether it has ended in time. Otherwise it kills the command.
+
+    It does not wait for the end then, because a hung mount can delay even SIGKILL."""
     process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace",
                                start_new_session=True)
     try:

@@ -20,14 +20,16 @@ def closed_directories(files: list[str], users: list[str]) -> list[str]:
 
 
 def open_directories(paths: list[str]) -> Json:
-    """Others may then enter, but still not list."""
+    """Lets all users enter the directories. That does not let them list the contents."""
     for path in map(Path, paths):
         path.chmod(path.stat().st_mode & 0o7777 | 0o111)
     return {"changed": True}
 
 
 def delete_admin(authorities: str) -> Json:
-    """Leaves a host alone that has a CA other than these, because it belongs to another system by now."""
+    """Deletes the administrator's key and dmg's configuration on this host.
+
+    It leaves a host alone whose CA is not among "authorities", because that host belongs to another system by now."""
     if read(f"{CERTS}/daosCA.crt") not in authorities:
         return {}
     for name in ("admin.key", "admin.crt"):

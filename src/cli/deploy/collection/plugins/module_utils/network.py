@@ -16,7 +16,7 @@ class InterfaceAddress(ctypes.Structure):
 
 
 def addresses() -> dict[str, str]:
-    """Returns the interface of each address. A bare system has no command "ip"."""
+    """Returns the interface of each address. It asks the C library, because a bare system has no command "ip"."""
     libc, first, found = ctypes.CDLL(None), ctypes.c_void_p(), {}
     libc.getifaddrs(ctypes.byref(first))
     pointer = first.value
@@ -37,7 +37,9 @@ def listening_ports() -> list[int]:
 
 
 def try_one(address: str, port: int) -> str:
-    """Returns why a connection does not arrive, or "". A host resets one that nothing listens for, and a firewall refuses it with ICMP."""
+    """Returns why a connection does not reach the host, or "" if it does.
+
+    If nothing listens on the port, the host resets the connection, which counts as reached. A firewall rejects it with ICMP."""
     ipv6 = ":" in address
     with socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET) as probe:
         probe.setsockopt(*((socket.IPPROTO_IPV6, IPV6_RECVERR) if ipv6 else (socket.IPPROTO_IP, IP_RECVERR)), 1)

@@ -82,7 +82,9 @@ class Dnf:
 
 
 class Archive:
-    """The relocatable archive. Its one file stands for all packages. Hosts may share the prefix, so each records what it is set up for."""
+    """Installs from the relocatable archive, whose one file stands for all packages.
+
+    Hosts may share the prefix, so each records the version that it is set up for."""
     prefix = Path(ARCHIVE_PREFIX)
     mark = "share/doc/daos/libraries"  # only an archive has it
     record = prefix / "share/daos/installed-version"
@@ -105,7 +107,9 @@ class Archive:
         return re.sub(self.pattern, r"\2", file.name)
 
     def extract(self, file: Path, to: Path, keep: bool = False) -> None:
-        """keep: the replaced files stay until the next upgrade, because a network file system takes them from running programs."""
+        """Unpacks the archive in place of the directory "to".
+
+        With keep, the replaced files stay until the next upgrade, because running programs would lose them on a network file system."""
         with tempfile.TemporaryDirectory(dir=to.parent, prefix=".daos.") as work:
             try:
                 with tarfile.open(file) as archive:
@@ -161,7 +165,7 @@ Manager = Union[Apt, Dnf, Archive]
 
 
 def manager(offered: list[str]) -> Manager:
-    """A host stays with what it has. Otherwise its distribution's packages come first."""
+    """Chooses how to install. A host stays with the kind that it has. Otherwise its distribution's packages come before the archive."""
     native = Dnf() if shutil.which("dnf") and not Path("/etc/debian_version").exists() else Apt() if shutil.which("apt-get") else None
     has_archive = any(name.endswith(".tar.gz") for name in offered)
     if native is None or (Archive.prefix / Archive.mark).exists():

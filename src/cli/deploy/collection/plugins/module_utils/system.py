@@ -1,4 +1,4 @@
-"""What dmg tells of the system."""
+"""Asks dmg for the state of the system and its pools."""
 from pathlib import Path
 
 from .common import STATE, Json, Refusal, address_of, has_finding, major
@@ -49,7 +49,9 @@ def replicas() -> list[str]:
 
 
 def below_level_10(system: Json, listed: list[Json]) -> dict[str, str]:
-    """Returns what release 11 cannot take over while it runs, each with the command of 10.0.0 that raises it."""
+    """Returns the system and the pools that lack the features of release 10, each with the command of 10.0.0 that enables them.
+
+    Release 11 cannot take over from those while they run."""
     majors = {major(member.get("release", "")) for member in system["members"] if member["state"] == "joined"}
     old = majors and (min(majors) < 10 or max(majors) == 10 and has_finding(system, "system_not_upgraded"))
     names = [one["label"] or one["uuid"] for one in listed if one["pool_layout_ver"] < LEVEL_10_LAYOUT and one["state"] != "Destroying"]

@@ -51,7 +51,7 @@ def restart(allow_pause: bool, ranks: list[int]) -> Json:
 
 
 def convert() -> Json:
-    """dmg refuses while an older server or client runs."""
+    """Converts a system of a release before 10, if it waits for that. dmg refuses while an older server or client runs."""
     if not has_finding(await_system(outage), "conversion_needed"):
         return {}
     run("dmg", "system", "upgrade")
@@ -59,7 +59,9 @@ def convert() -> Json:
 
 
 def recover() -> Json:
-    """Runs on a server. "ms recover" refuses if a server is silent, or if anything could be lost."""
+    """Recovers the management service on this server, unless it runs.
+
+    "ms recover" refuses if a server is silent, or if anything could be lost."""
     deadline = time.monotonic() + SETTLE_S
     while True:
         with contextlib.suppress(Refusal):
@@ -92,7 +94,7 @@ def known_ranks(members: list[str], joining: bool) -> list[Json]:
 
 
 def format_servers(servers: list[Json], members: list[str], joining: bool) -> Json:
-    """Formats the first server of a new system first, and forces only the servers whose plan erases a drive."""
+    """Formats new servers, and begins with the first server of a new system. It gives --force only to those whose plan erases a drive."""
     known = set(map(address_of, known_ranks(members, joining)))
     for server in servers:
         if known.intersection(server["addresses"]):
@@ -104,7 +106,9 @@ def format_servers(servers: list[Json], members: list[str], joining: bool) -> Js
 
 
 def grant(label: str, users: list[str]) -> None:
-    """Notes each group before it gets its entry, so that a later run knows which entries it may take away."""
+    """Gives these groups an entry in the pool's ACL, and removes the entries of groups that were listed earlier.
+
+    It notes each group in a system attribute first, so that a later run knows which entries it may remove."""
     name, entries = attribute("users", label), ask("dmg", "pool", "get-acl", label)["ACL"]["entries"]
     noted = attributes().get(name, "").split()
     listed = {entry.split(":")[2].removesuffix("@") for entry in entries if entry.startswith("A:G:")}
@@ -119,7 +123,7 @@ def grant(label: str, users: list[str]) -> None:
 
 def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: str, engine_nr: int, users: list[str],
          leaving: list[int]) -> Json:
-    """Without a label, it only waits for the engines."""
+    """Waits for the engines, and then creates or extends the pool. Without a label it only waits."""
     def missing(system: Json) -> list[str]:
         if outage(system):
             return faults(system)
@@ -146,7 +150,7 @@ def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: s
 
 
 def foresee(ranks: list[int]) -> Json:
-    """Returns what dmg would warn of, and changes nothing. A refusal is left to remove()."""
+    """Returns what dmg would warn of if these ranks were drained, and changes nothing. A refusal is left to remove()."""
     said = ""
     with contextlib.suppress(Refusal, FileNotFoundError):
         joined = [one["rank"] for one in await_system(outage, 0)["members"] if one["rank"] in ranks and one["state"] == "joined"]
@@ -155,7 +159,7 @@ def foresee(ranks: list[int]) -> Json:
 
 
 def remove(ranks: list[int]) -> Json:
-    """dmg refuses what would lose data or the management service."""
+    """Drains these ranks, and removes them from the system. dmg refuses what would lose data or the management service."""
     states = {one["rank"]: one["state"] for one in await_system(outage)["members"] if one["rank"] in ranks}
     try:
         if "joined" in states.values():

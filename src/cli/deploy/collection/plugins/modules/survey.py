@@ -105,7 +105,9 @@ def key_files(wanted: Json) -> list[str]:
 
 
 def is_only_roots(path: str) -> bool:
-    """Tells whether only root can read a file. A bare host has no other user to give a master key to."""
+    """Tells whether only root can read a file.
+
+    That is so for a master key on a bare host, where the user daos_server does not exist yet."""
     return os.path.isfile(path) and os.stat(path).st_uid == 0 and os.stat(path).st_mode & 0o077 == 0
 
 
@@ -116,7 +118,7 @@ def configured_drives() -> list[Json]:
 
 
 def mount_state(directory: str) -> Json:
-    """Does not list a mounted directory, because a hard mount waits for its servers."""
+    """Describes the mount point. It does not list a mounted directory, because a hard mount would wait for its servers."""
     kind = mount_type(directory)
     unfit = not kind and (os.path.realpath(directory) != directory or os.path.exists(directory) and
                           (not os.path.isdir(directory) or bool(os.listdir(directory))))

@@ -9,7 +9,7 @@ from ..module_utils.common import Json, Refusal
 
 
 def plain(value: Any) -> Any:
-    """Replaces Ansible's own types of strings, lists and mappings."""
+    """Returns a copy of a value in which Ansible's own types of strings, lists and mappings are those of Python."""
     return json.loads(json.dumps(value))
 
 

@@ -37,7 +37,9 @@ def can_issue(directory: Path) -> bool:
 
 
 def key_of(directory: Path, role: str, host: str) -> str:
-    """Servers share one key. So do other hosts if the site keeps the key of its CA elsewhere, and has not made one for them."""
+    """Returns the name of the key that a host gets for a role.
+
+    All servers share one key. Other hosts share one too if the site keeps the key of its CA elsewhere, and has not made keys for them."""
     own = f"{role}s/{host}"
     return own if host and role != "server" and ((directory / f"{own}.crt").exists() or can_issue(directory)) else role
 
@@ -52,7 +54,7 @@ def sharing_hosts(site: Site) -> list[str]:
 
 
 def issue_for_image(directory: Path) -> str:
-    """Returns the name of a new key. No host has an @ in its name."""
+    """Makes an agent's key for a node image, and returns its name. That has an @, so it cannot be the name of a host."""
     if not can_issue(directory):
         return "agent"
     while (directory / f"agents/{(name := time.strftime('image@%Y%m%d-%H%M%S'))}.crt").exists():
@@ -114,7 +116,7 @@ def generate(directory: Path, kept: dict[str, str], names: Json = {}) -> None:
 
 
 def give_up(directory: Path, keys: list[str]) -> None:
-    """Deletes the keys, so that no host gets them again. Their certificates wait for the revocation."""
+    """Deletes the keys, so that no host gets them again. Their certificates are kept in TO_REVOKE until the system has revoked them."""
     replace_file(directory / TO_REVOKE, to_revoke(directory, keys), 0o644)
     for key in keys:
         for name in f"{key}.key", f"clients/{key.replace('s/', '-')}.crt", f"{key}.crt":
@@ -129,7 +131,9 @@ def to_revoke(directory: Path, keys: list[str]) -> str:
 
 
 def change(directory: Path, how: str, names: Json = {}) -> None:
-    """names has the "agents" and "admins" that need keys, or the "keys" to give up. "shared" says that hosts have the shared keys."""
+    """Changes the directory of certificates in the way that "how" names.
+
+    names has the "agents" and "admins" that need keys, or the "keys" to give up. Its "shared" says that hosts have the shared keys."""
     if how == "make" and are_missing(directory):
         generate(directory, {}, names)
     elif how in ("make", "renew"):

@@ -12,7 +12,7 @@ STATE_MIB = 512  # for each engine's replica of the management service
 
 
 def clocks(site: Site) -> None:
-    """Names a host only if its clock is off whatever the delays of ssh were."""
+    """Compares each host's clock with those of the servers. It names a host only if the delays of ssh cannot explain the difference."""
     least = statistics.median_low(site.surveys[host]["clock"][0] for host in site.servers)
     most = statistics.median_low(site.surveys[host]["clock"][1] for host in site.servers)
     for host, survey in site.surveys.items():
@@ -45,7 +45,7 @@ def names(site: Site) -> None:
 
 
 def presence(site: Site) -> None:
-    """Stops a run for which too much is absent, removed or outside its limit."""
+    """Stops the run if it would lack servers or an administrator's host, because those are absent, removed or outside --limit."""
     left_out = [host for host in site.choices["servers"] if host in site.staying and host not in site.changeable]
     if site.options.remove and not any(map(site.is_member, site.listed)):
         site.problems.add("", f"no formatted server would be left; to give up all data, run: daos-deploy --destroy {site.choices['name']}")

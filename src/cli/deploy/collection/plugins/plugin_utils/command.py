@@ -64,7 +64,7 @@ def make_parser(release: str = "") -> Parser:
 
 
 def merged(kept: Json, given: Json) -> Json:
-    """An option replaces a value, but adds to a list of hosts."""
+    """Combines the kept choices with those of the options. An option replaces a value, but adds to a list of hosts."""
     return {**kept, **given, **{name: list(dict.fromkeys(kept.get(name, []) + given[name])) for name in given.keys() & choices.HOST_LISTS}}
 
 
@@ -171,7 +171,7 @@ class Deployment:
             raise Refusal("the plan was not accepted; answer yes, or add --yes")
 
     def visit(self, runner: Runner, playbook: str, hosts: list[str], variables: Json) -> None:
-        """Runs a playbook that changes nothing. It begins again without the hosts that may be absent."""
+        """Runs a playbook that changes nothing. If unreachable hosts may be left out, it begins again without them."""
         limit = self.options.limit
         while present := [host for host in hosts if host not in self.absent]:
             try:

@@ -28,7 +28,9 @@ def check_interfaces(site: Site, host: str, provider: str, names: list[str]) -> 
 
 
 def usable_drives(site: Site, host: str) -> list[Json]:
-    """Takes a drive that is not blank only if it is named. One with a signature must also be forced, unless the server is a member."""
+    """Returns the drives of a server that its engines may use.
+
+    A drive that is not blank is used only if it is named. One with a signature also needs --force, unless the server is a member."""
     named = bool(site.setting(host, "drives"))
     taken: list[Json] = []
     left = []
@@ -82,7 +84,7 @@ def kept_engines(site: Site, host: str, provider: str) -> list[Json]:
 
 
 def engine_section(index: int, targets: int, nodes: list[int], interface: str, drives: list[str], log_nr: int) -> Json:
-    """nodes: its NUMA node, or nothing. The first log_nr drives hold only the logs."""
+    """Returns an engine's section of daos_server.yml. nodes has its NUMA node, or is empty. The first log_nr drives hold only the logs."""
     kind = "kdev" if any(name.startswith("/") for name in drives) else "nvme"
     tiers = [(drives[:log_nr], ["wal"]), (drives[log_nr:], ["meta", "data"])] if log_nr else [(drives, ["wal", "meta", "data"])]
     return {"targets": targets, **{"pinned_numa_node": node for node in nodes}, "fabric_iface": interface,
@@ -101,7 +103,9 @@ def record(engines: list[Json]) -> Json:
 
 
 def recorded_engines(site: Site, host: str, provider: str) -> list[Json]:
-    """Looks at no drive, because an engine returns without one that has died."""
+    """Returns the engines of a server as the choices have recorded them.
+
+    It looks at no drive, because an engine returns without a drive that has died."""
     layout, drives, names = (site.choices["hardware"][host].get(key, []) for key in ("layout", "drives", "interfaces"))
     counts = layout.get("drives", [])
     check_interfaces(site, host, provider, names)

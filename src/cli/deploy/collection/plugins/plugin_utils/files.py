@@ -1,4 +1,4 @@
-"""The files that each kind of host gets. Their key "needs" says what a running service needs after a change."""
+"""The files that each kind of host gets. The key "needs" of a file says what a running service needs when the file changes."""
 import hashlib
 import os
 from pathlib import Path
@@ -39,7 +39,7 @@ def text_file(path: str, content: str, needs: str = "") -> Json:
 
 
 def credentials(site: Site, host: str, role: str, user: str) -> list[Json]:
-    """A file with "renewed" will differ from its source once the run has issued the certificates."""
+    """Returns a role's key and certificates as files. One with "renewed" will change when the run has issued the certificates."""
     renewed = {"renew": [f"{role}.crt"], "replace": certificates.FILES}.get(site.options.certificates, [])
     directory = site.choices["certificates"]
     key = certificates.key_of(Path(directory), role, host)
@@ -57,7 +57,7 @@ def digest(file: Json) -> str:
 
 
 def outdated(site: Site, host: str, files: list[Json]) -> list[Json]:
-    """Returns the files that the host lacks or has in another form. Somebody else's files are problems."""
+    """Returns the files that the host lacks or has in another form. A file there that daos-deploy has not written becomes a problem."""
     survey = site.surveys[host]
     for file in files:
         if file["path"] in survey["hand_written"]:
@@ -85,7 +85,9 @@ def changed_keys(site: Site, host: str, file: Json) -> dict[str, str]:
 
 
 def replicas(site: Site) -> list[str]:
-    """Chooses three servers in as many racks as it can. The first keeps its place, because a new one there could form a second system."""
+    """Chooses three servers for the management service, in as many racks as it can.
+
+    The first keeps its place in the list, because a new server in that place could form a second system."""
     racks = {site.endpoint(host): site.choices["hardware"].get(host, {}).get("fault_path", "").rpartition("/")[0] or host
              for host in sorted(site.listed, key=lambda host: host in site.new)}
     kept = [name for config in site.configs.values() for name in config["mgmt_svc_replicas"] if name in racks]
@@ -104,7 +106,7 @@ def encrypts(config: Json) -> list[bool]:
 
 
 def status_page(site: Site) -> str:
-    """Returns the choice. Without one, an existing system stays as it is."""
+    """Returns who may read the status page. Without a choice, an existing system keeps its setting."""
     present = [config.get("status_page", "off") for config in site.configs.values() if "status_page" not in site.choices["server_options"]]
     return site.choices["status_page"] or next(iter(present), "off" if site.members else "loopback")
 
@@ -163,7 +165,7 @@ def for_admin(site: Site, host: str) -> list[Json]:
 
 
 def for_agent(site: Site, host: str, first: list[str]) -> list[Json]:
-    """host: "" for a node image."""
+    """Returns the files of an agent. host is "" for a node image."""
     config = {**system_keys(site), "access_points": first, **site.choices["agent_options"]}
     return [*credentials(site, host, "agent", "daos_agent"), text_file(AGENT_YML, to_yaml(config), "restart")]
 
@@ -173,7 +175,7 @@ def for_mount(site: Site) -> list[Json]:
 
 
 def make_public_directory(root: Path, directory: Path) -> None:
-    """The image gets the modes of these directories, so the administrator's umask must not close them."""
+    """Creates a directory of an image that all may enter. The image gets these modes, so the administrator's umask must not apply."""
     directory.mkdir(parents=True, exist_ok=True)
     for path in directory, *directory.parents:
         if root in path.parents:

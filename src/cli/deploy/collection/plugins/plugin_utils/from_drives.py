@@ -1,4 +1,6 @@
-"""Makes the choices again from the mirrors on the drives, when no server has kept its system disk."""
+"""Makes the choices again from the mirrors on the drives, when no server has kept its system disk.
+
+A mirror is the copy of its own directory that an engine keeps on each of its drives (server/engine/storage/README.md)."""
 from ..module_utils.common import Json
 from . import engines
 from .hostlist import fold, parse
@@ -9,7 +11,7 @@ WITH_LOG_DRIVES = {"wal", "data,meta"}
 
 
 def age_of(facts: Json) -> tuple[int, int]:
-    """Orders mirrors by their copies of the service's state. Those of encrypted storage cannot be read."""
+    """Returns a key that orders mirrors by the age of their copy of the service's state. With encrypted storage that cannot be read."""
     copy = facts.get("copy")
     return (copy["term"], copy["index"]) if copy else (0, 0)
 
@@ -42,7 +44,9 @@ def drive_names(site: Site, host: str, facts: Json, drives: list[Json]) -> list[
 
 
 def hardware_of(site: Site, host: str, found: list[tuple[Json, list[Json]]], planned: list[Json]) -> Json:
-    """The drives do not record the network, so each engine gets the interface that the planner has for its socket."""
+    """Returns the entry of a server under "hardware".
+
+    The drives do not record the network, so each engine gets the interface that the planner has for its socket."""
     sections = []
     for i, (facts, drives) in enumerate(found):
         nodes = [drive["node"] for drive in drives]
@@ -61,7 +65,7 @@ def hardware_of(site: Site, host: str, found: list[tuple[Json, list[Json]]], pla
 
 
 def check_ranks(site: Site, found: dict[str, list[tuple[Json, list[Json]]]]) -> None:
-    """A server that was not named may still run the system, and new keys would part it from the others."""
+    """Checks that the mirrors hold exactly the system's ranks. A server that was not named may still run, and new keys would cut it off."""
     mirrors = [(host, facts) for host, some in found.items() for facts, _ in some]
     newest = max((facts for _, facts in mirrors), key=age_of)
     if not newest.get("copy"):
@@ -81,7 +85,7 @@ def check_ranks(site: Site, found: dict[str, list[tuple[Json, list[Json]]]]) -> 
 
 
 def advise(site: Site) -> None:
-    """Names the way back, before other checks can advise to erase drives or to delete keys."""
+    """Tells how to get data back that the drives of seemingly new servers hold, before other checks advise to erase drives or keys."""
     named = f" --drives {' '.join(site.choices['drives'])}" if site.choices["drives"] else ""
     for host in site.new if site.members and not site.system else []:
         if any(drive.get("holds") == "data of pools" or drive.get("has_mirror") for drive in site.surveys[host].get("drives", [])):

@@ -1,4 +1,4 @@
-"""Calls the program that has the planner, the parser of host lists, the generator of certificates and the default redundancy."""
+"""Calls daos-deploy-helper (cli/deploy/helper.c), which plans engines, expands host lists, makes certificates and chooses redundancy."""
 import json
 import os
 import subprocess

@@ -29,7 +29,7 @@ def read_text(path: Path) -> str:
 
 
 def expand(text: str) -> list[str]:
-    """Splits at commas, semicolons and spaces. dmg's parser expands the ranges, which may also be written as Ansible does."""
+    """Returns the names in a list, which commas, semicolons or spaces separate. Ranges may be written as for dmg or as for Ansible."""
     names = []
     for word in re.findall(r"(?:\[[^][]*\]|[^\s,;])+", text):
         plain = re.sub(r"\[[^]]*\]", lambda ranges: "".join(ranges[0].split()).replace(":", "-"), word)

@@ -14,7 +14,7 @@ TCP_PROVIDERS = ("tcp", "tcp;ofi_rxm", "sockets")
 
 
 class Planner:
-    """Each step has a line in "steps", and an entry for the roles in "hosts" or "system"."""
+    """Builds the plan. Each step has a line for people in "steps", and its settings for the Ansible roles in "hosts" or "system"."""
 
     def __init__(self, site: Site) -> None:
         self.site, self.choices, self.steps = site, site.choices, Remarks()
@@ -38,7 +38,7 @@ class Planner:
                     self.system["client_upgrade"] = True
 
     def directories(self) -> None:
-        """Opens our own directories to the services. Any other one may be closed on purpose."""
+        """Plans to let the services enter the directories below /etc/daos. Any other one may be closed on purpose, and is only reported."""
         site = self.site
         for host, survey in site.surveys.items():
             for path in survey["closed"] if host in site.changeable else []:
@@ -74,7 +74,9 @@ class Planner:
             site.problems.add("", "new keys need a stop of the system, and running programs fail; add --allow-pause to accept that")
 
     def conversion(self) -> None:
-        """Release 11 takes over a running system only at level 10. Anything older is stopped and converted."""
+        """Plans the conversion of an old system.
+
+        Release 11 takes over from a running system only if that has enabled the features of release 10. Otherwise it must stop first."""
         site = self.site
         surveys = {host: site.surveys[host] for host in site.members if host not in site.lost}
         if not any(major(survey["version"]) >= 11 for survey in surveys.values()):
@@ -210,7 +212,9 @@ class Planner:
                                      "members": [site.endpoint(host) for host in site.members if host not in site.lost]}
 
     def reinstalled(self) -> None:
-        """daos_server itself brings an engine back from its drives. The replicas of the management service are not on them."""
+        """Plans the return of members that have lost their system disk.
+
+        daos_server itself brings an engine back from its drives. The replicas of the management service are not on the drives."""
         site = self.site
         hopeless = [host for host in site.lost if host not in site.returning]
         for host in hopeless:
@@ -252,7 +256,7 @@ class Planner:
         self.system["mount_point"] = self.choices["mount"]
 
     def health(self) -> None:
-        """A run that leaves the servers alone does not wait for the end of faults that it has found."""
+        """Plans the last check of health. A run that leaves the servers alone does not wait for faults to end that were there before it."""
         site = self.site
         found = faults(site.system) if site.system else []
         if found and not self.system.keys() & {"format", "restart", "recover", "convert", "pool", "retired"} and \

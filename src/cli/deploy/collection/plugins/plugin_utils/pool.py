@@ -11,12 +11,12 @@ def size_bytes(size: str) -> float:
 
 
 def default_rd_fac(domain_nr: int) -> int:
-    """Predicts the choice of the management service."""
+    """Returns the rd_fac that the management service will choose for so many fault domains."""
     return int(helper.call("redundancy", {"domains": domain_nr})["rd_fac"])
 
 
 def usable_share(rd_fac: int, domain_nr: int) -> float:
-    """Returns the share of data in files of the default class."""
+    """Returns the fraction of the raw space that holds data, for files of the default class."""
     data_nr = int(helper.call("redundancy", {"domains": domain_nr, "rd_fac": rd_fac})["data_members"])
     return data_nr / (data_nr + rd_fac)
 
@@ -76,7 +76,7 @@ class PoolPlanner:
                            f"of pool {label} usable for files{amount}; to decline it, add --rd-fac 0")
 
     def access(self) -> None:
-        """Leaves the entries of the ACL alone that somebody else has made."""
+        """Plans which groups gain or lose access to the pool. It leaves the entries of the ACL alone that somebody else has made."""
         users = self.choices["users"] or []
         for group in users:
             if not any(entry.startswith(f"A:G:{principal(group)}:") for entry in self.pool.get("acl", [])):

@@ -29,7 +29,7 @@ def peers(site: Site, host: str, interface: str, hosts: list[str]) -> dict[str, 
 
 
 def is_in(address: Address, source: str) -> bool:
-    """A source may be a network, a range from an ipset, or something that is no address."""
+    """Tells whether a source of firewalld has the address. A source may be a network, a range from an ipset, or no address at all."""
     try:
         first, _, last = source.partition("-")
         ends = ipaddress.ip_network(first, strict=False)[0], ipaddress.ip_network(last or first, strict=False)[-1]

@@ -48,8 +48,9 @@ def without(choices: Json, hosts: list[str]) -> Json:
 
 
 def former_admins(site: Site, steps: Remarks, hosts: Json, system: Json) -> list[str]:
-    """Plans to delete the key on the hosts that have left "admins". Returns those whose key this plan's own hosts do not cover.
-    Only the servers' copies of the choices remember a host that has left all lists."""
+    """Plans to delete the administrator's key on hosts that have left "admins". Returns those of them that this plan cannot change.
+
+    A host that has left all lists is known only from the servers' copies of the choices."""
     stored = {site.config(host, CHOICES_YML).get("admins", "") for host in site.members if site.choices["admins"]} - {""}
     named = site.choices["former_admins"] + [host for text in sorted(stored) for host in parse(text)]
     holders = [host for host, survey in site.surveys.items() if CONTROL_YML in survey["texts"]]
@@ -116,7 +117,7 @@ def revoke(site: Site, steps: Remarks, system: Json) -> None:
 
 
 def new_keys(site: Site, steps: Remarks) -> Json:
-    """The keys on absent hosts, and any copies, must not open the next system."""
+    """Plans new keys after a destruction, so that the keys on absent hosts, and any copies, do not open the next system."""
     directory = Path(site.choices["certificates"])
     if not steps or certificates.are_missing(directory):
         return {}

@@ -43,7 +43,7 @@ def ssh_problem(text: str) -> str:
 
 
 class Unreachable(Refusal):
-    """No host has failed in another way. "hosts" has the reason for each."""
+    """A failure only because ssh could not reach some hosts. "hosts" has the reason for each."""
 
     def __init__(self, text: str, hosts: dict[str, str]) -> None:
         super().__init__(text)

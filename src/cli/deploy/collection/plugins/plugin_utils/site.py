@@ -10,7 +10,7 @@ ADMIN_NR = 3
 
 
 class Options(NamedTuple):
-    """What holds for one run. The file of choices keeps none of it."""
+    """The options of one run. The file of choices keeps none of them."""
     force: bool = False
     allow_pause: bool = False
     skip_absent: bool = False
@@ -25,7 +25,7 @@ class Options(NamedTuple):
 
 
 class Remarks(dict[str, list[str]]):
-    """The hosts to which each text applies."""
+    """Messages for the administrator. It maps each text to the hosts to which it applies."""
 
     def add(self, host: str, text: str) -> None:
         self.setdefault(text, []).append(host)
@@ -43,7 +43,9 @@ def bracketed(name: str) -> str:
 
 
 class Site:
-    """A host without a survey is absent. Only "listed" and "ranks" have such servers, and only "ranks" has those that are removed."""
+    """The choices, and the surveys in which each host has reported its state, with the groups of hosts that follow from them.
+
+    A host without a survey is absent. Only "listed" and "ranks" have absent servers, and only "ranks" has those that are removed."""
 
     def __init__(self, choices: Json, surveys: Json, options: Options) -> None:
         self.choices, self.surveys, self.options = choices, surveys, options
@@ -75,7 +77,9 @@ class Site:
         self.dmg_answers = self.dmg_host in answers
 
     def assign_ranks(self) -> None:
-        """A rank that is stopped keeps its last address, which its server may have lost. So its storage decides first."""
+        """Finds the server of each rank.
+
+        Its storage decides first, because a stopped rank keeps its last address, which its server may have lost."""
         addresses = {host: [host, *self.addresses(host)] for host in self.ranks}
         uuids = {host: self.surveys.get(host, {}).get("uuids", []) for host in self.ranks}
         for one in self.system.get("members", []):
@@ -93,14 +97,18 @@ class Site:
         return all(some and 2 * sum(address in gone for address in some) >= len(some) for some in lists)
 
     def is_member(self, host: str) -> bool:
-        """Any of three records makes a member, because a host that has lost its system disk looks new."""
+        """Tells whether a server is a member.
+
+        It is enough if its survey, the system or the choices say so, because a host that has lost its system disk looks new."""
         return bool(self.surveys.get(host, {}).get("formatted") or self.ranks[host] or host in self.choices["formatted"])
 
     def is_set_up(self, host: str) -> bool:
         return host not in self.new and bool(self.surveys[host]["texts"])
 
     def default_admins(self) -> list[str]:
-        """An existing system hands out no further key unasked, unless no server has kept any."""
+        """Returns the hosts that get the administrator's key by default.
+
+        An existing system gives it to no further host, unless no server has kept its key."""
         if not any(map(self.is_member, self.choices["servers"])) or self.lost == self.listed:
             return self.servers[:ADMIN_NR]
         return [host for host in self.servers if f"{CERTS}/admin.key" in self.surveys[host]["files"]] or self.choices["servers"][:1]
