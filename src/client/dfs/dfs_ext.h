@@ -145,6 +145,9 @@ bool dfs_obj_hides_holes(const dfs_obj_t *obj);
 /* Let such processes write an open file until *ret_until_ns (monotonic). They have to call again
  * before they return from a write that ends later. 0: they may begin no further write. */
 int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
+/* Let the file's time follow its array again, before they write. If they changed the entry
+ * themselves, that would recall the mount's delegation of the directory. */
+int dfs_obj_unsettle(dfs_obj_t *obj);
 void dfs_obj_lend_end(dfs_obj_t *obj);
 /* Make the changes of the inode that the first write of the array needs. */
 int dfs_obj_prepare_array(dfs_obj_t *obj);

@@ -1,6 +1,7 @@
 /*
  * Which reads and writes go to the servers, and which to the mount. The mount keeps what its caches
- * serve: small files, and files that are read again. It also serves a process that reads little.
+ * serve: small files, files that are read again, and the pages of a locked file. It also serves a
+ * process that reads little.
  * Either way gives the right result.
  */
 #include <string.h>
@@ -71,6 +72,15 @@ file_may_keep(const struct file *f, int fd)
 	    !il_before(f->shared->refused_ms, IL_REFUSED_MS))
 		ioctl(fd, IL_IOC_READ);
 	return il_before(f->shared->read_ms, IL_LEASE_MS);
+}
+
+/* A database asks for the size at every lock, and reads the same pages again. The mount knows
+ * neither while a library writes the file. */
+bool
+locked_call_uses_mount(const struct file *f, int flags, size_t bytes)
+{
+	return f->shared->session != 0 && (flags & O_ACCMODE) == O_RDWR && bytes < LARGE_BYTES &&
+	       mount_keeps_files(f->mount);
 }
 
 static bool

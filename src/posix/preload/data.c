@@ -413,6 +413,8 @@ may_bypass(struct file *f, struct io *io)
 		fd_table_set(fd, FD_OTHER);
 		return false;
 	}
+	if (locked_call_uses_mount(f, flags, io->bytes))
+		return false;
 	if (!io->write)
 		return !read_uses_mount(f, fd, flags, f->size) &&
 		       !first_read_uses_mount(f, fd, flags, io->at, io->bytes) &&

@@ -121,6 +121,8 @@ bool call_is_small(const struct data_call *call);
 bool file_uses_mount(int fd, const struct statx *stx, const struct data_call *call);
 /* Record that dfuse delays the writes of the descriptor's file, or with 0 that this is unknown. */
 void file_note_delayed(int fd, uint64_t ino);
+/* Should a read or a write go through the mount because the node has the file locked? */
+bool locked_call_uses_mount(const struct file *f, int flags, size_t bytes);
 /* Has the node read all of a file that nobody changes? */
 bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
 /* Should a read go through the mount because it repeats earlier ones? Call for every read that

@@ -24,6 +24,8 @@ int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for
 /* --- file_times.c --- */
 
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
+/* Would that change the entry? A library leaves it to its dfuse (dfs_obj_unsettle()). */
+bool file_needs_unsettling(const dfs_t *dfs, const struct dfs_inode *inode);
 int file_settle(dfs_t *dfs, struct dfs_inode *inode);
 /* Store the times that the file shows now. */
 void file_times_store(dfs_t *dfs, struct dfs_inode *inode);

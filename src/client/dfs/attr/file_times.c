@@ -8,6 +8,7 @@
  */
 #include "client/dfs/attr/attr.h"
 #include "client/dfs/core/series.h"
+#include "client/dfs/inode/opens.h"
 #include "client/lib/placement.h"
 
 enum { SETTLE_CONFLICTS_MAX = 2 };
@@ -30,6 +31,12 @@ unsettle_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
+bool
+file_needs_unsettling(const dfs_t *dfs, const struct dfs_inode *inode)
+{
+	return atomic_load(&inode->open->settled) && !write_is_lent(dfs, inode);
+}
+
 /* A time that was stored together with the data lacks the epoch of that. It must still hold if no
  * write follows. */
 int
@@ -39,13 +46,19 @@ file_unsettle(dfs_t *dfs, struct dfs_inode *inode)
 	struct dfs_entry e;
 	int rc;
 
-	if (!atomic_load(&inode->open->settled))
+	if (!file_needs_unsettling(dfs, inode))
 		return 0;
 	e = inode_entry(inode);
 	if (e.obj_hlc == 1 && inode->delay == NULL)
 		(void)entry_measure(dfs, &e, &m);
 	rc = inode_edit(dfs, inode, 0, unsettle_fn, &m);
 	return no_room(rc) ? 0 : rc; /* a full pool must not keep anybody from truncating */
+}
+
+int
+dfs_obj_unsettle(dfs_obj_t *obj)
+{
+	return file_unsettle(obj->dfs, obj->inode);
 }
 
 static int

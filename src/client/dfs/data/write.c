@@ -44,7 +44,7 @@ write_is_prepared(dfs_t *dfs, struct dfs_inode *inode)
 {
 	bool needs_guard;
 
-	if (atomic_load(&inode->open->settled) || !write_is_covered(dfs, inode))
+	if (file_needs_unsettling(dfs, inode) || !write_is_covered(dfs, inode))
 		return false;
 	inode_lock(inode);
 	needs_guard = write_needs_guard_locked(inode);

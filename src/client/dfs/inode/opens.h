@@ -85,6 +85,8 @@ int write_tell_exact(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t
 int write_refresh(dfs_t *dfs, struct dfs_inode *inode, uint64_t *ret_until_ns);
 /* write_begin() for a change of the inode alone, for which other mounts keep their pages. */
 int inode_write_begin(dfs_t *dfs, struct dfs_inode *inode);
+/* Is this a library that writes under the delegation of its dfuse, which has the file open? */
+bool write_is_lent(const dfs_t *dfs, const struct dfs_inode *inode);
 /* Would write_begin() do nothing? */
 bool write_is_covered(dfs_t *dfs, const struct dfs_inode *inode);
 void write_close(dfs_t *dfs, struct dfs_inode *inode, bool later);

@@ -64,14 +64,19 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode, uint32_t tag)
 	return rc;
 }
 
-/* A library writes under the delegation of its dfuse, unless it has opened the file itself. */
+bool
+write_is_lent(const dfs_t *dfs, const struct dfs_inode *inode)
+{
+	return dfs->helps && inode->open->user_nr == 0;
+}
+
 static bool
 is_younger(dfs_t *dfs, const struct dfs_inode *inode, uint64_t age_ns)
 {
 	const struct dfs_open *o = inode->open;
 	uint64_t write_ns = o->write_ns;
 
-	return (dfs->helps && o->user_nr == 0) ||
+	return write_is_lent(dfs, inode) ||
 	       (write_ns != 0 && mono_ns() - write_ns < age_ns && o->writing.user == dfs_user(dfs));
 }
 

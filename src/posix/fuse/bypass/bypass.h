@@ -120,6 +120,10 @@ bool bypass_opens_early(fuse_req_t req, struct node *dir);
 /* Answer such a lookup. It takes obj, and the kernel gets the reference to n. */
 void bypass_reply_opened(fuse_req_t req, struct node *dir, const char *name, struct node *n,
 			 dfs_obj_t *obj);
+/* entry_fill() of a new file, whose name the kernel will not keep. False: no library has made it.
+ */
+bool bypass_entry_fill(fuse_req_t req, struct node *dir, const char *name, struct node *n,
+		       struct fuse_entry_param *ret_entry);
 /* Has the lookup of this system call read all there is to know of n? */
 bool bypass_is_fresh(fuse_req_t req, const struct node *n);
 /* Take the object that the lookup of an open request has opened, or NULL. *ret_asked_ns is 0 unless

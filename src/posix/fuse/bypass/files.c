@@ -446,6 +446,8 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	mode_t mode;
 	int rc = library_may_write(h) ? dfs_obj_lend(h->obj, &until_ns) : EINVAL;
 
+	if (rc == 0)
+		rc = dfs_obj_unsettle(h->obj);
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;

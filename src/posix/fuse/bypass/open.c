@@ -86,12 +86,12 @@ is_shared(struct node *dir)
 }
 
 static bool
-creates_in(fuse_req_t req, const struct node *dir)
+creates_in(fuse_req_t req, const struct node *dir, enum il_purpose purpose)
 {
 	const struct il_mailbox *mailbox = bypass_opener(req);
 	const struct dfuse *d = dfuse_of(req);
 
-	return mailbox != NULL && mailbox->purpose == IL_CREATES &&
+	return mailbox != NULL && mailbox->purpose == purpose &&
 	       mailbox->creation.dir_ino == node_ino(dir) && dir->vol == d->home &&
 	       d->bypass.names != NULL && others_may_write(dir->vol);
 }
@@ -101,7 +101,7 @@ creates_in(fuse_req_t req, const struct node *dir)
 bool
 bypass_dir_refresh(fuse_req_t req, struct node *dir, uint64_t *asked_ns)
 {
-	if (!creates_in(req, dir))
+	if (!creates_in(req, dir, IL_CREATES))
 		return false;
 	dir->shared = !shared_lease_holds(&dir->vol->d->bypass.names->dfs,
 					  shared_key_of(dir->obj->oid, "").index, il_now_ms());
@@ -119,6 +119,19 @@ bypass_opens_early(fuse_req_t req, struct node *dir)
 
 	return mailbox != NULL && (mailbox->call_nr & IL_CALL_NUMBERED) != 0 &&
 	       dir->vol == dir->vol->d->home && dir->vol->dfs->epoch == 0 && is_shared(dir);
+}
+
+/* The library does not need the name, and would have to leave its removal to the kernel. */
+bool
+bypass_entry_fill(fuse_req_t req, struct node *dir, const char *name, struct node *n,
+		  struct fuse_entry_param *ret_entry)
+{
+	if (!creates_in(req, dir, request_opcode() == FUSE_CREATE ? IL_INSERTS : IL_CREATES))
+		return false;
+	*ret_entry = node_entry(n);
+	ret_entry->attr_timeout = node_stat(n, request_began_ns(), &ret_entry->attr);
+	node_named(n, dir, name);
+	return true;
 }
 
 /* Other calls reach a file that is new to the kernel only by a lookup, which replaces the time of
@@ -151,14 +164,8 @@ bypass_reply_opened(fuse_req_t req, struct node *dir, const char *name, struct n
 	} else {
 		dfs_release(obj);
 	}
-	/* Keeping the name would take the directory's locks, and the library does not need it. */
-	if (is_new && creates_in(req, dir)) {
-		entry = node_entry(n);
-		entry.attr_timeout = node_stat(n, request_began_ns(), &entry.attr);
-		node_named(n, dir, name);
-	} else {
+	if (!is_new || !bypass_entry_fill(req, dir, name, n, &entry))
 		entry_fill(dir, name, n, request_began_ns(), &entry);
-	}
 	if (e != NULL && is_new && entry.entry_timeout == 0 && entry.attr_timeout == 0) {
 		entry.attr_timeout = CHECK_S;
 		e->has_attrs = true;

@@ -71,6 +71,6 @@ path_walk_needs_inode_only(fuse_req_t req, struct node *n)
 	if (!S_ISDIR(n->mode) || !others_may_write(n->vol) ||
 	    dfs_name_trust(n->obj, NULL, n->obj->oid, &(struct dfs_trust){0}))
 		return false;
-	return bypass_opener(req) != NULL ||
-	       (!dfs_dir_time_cover(n->obj) && caller_needs_no_times(req));
+	return !dfs_dir_time_cover(n->obj) &&
+	       (bypass_opener(req) != NULL || caller_needs_no_times(req));
 }

@@ -388,11 +388,11 @@ reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n
 	mapping_track_locked(n, false);
 	node_unlock(n);
 	setting = n->told != 0 ? size_set_begin(n) : NULL;
-	if (name != NULL) {
-		entry_fill(dir, name, n, request_began_ns(), &e);
-	} else {
+	if (name == NULL) {
 		e = node_entry(n);
 		e.attr_timeout = node_stat(n, request_began_ns(), &e.attr);
+	} else if (n->told != 0 || !bypass_entry_fill(req, dir, name, n, &e)) {
+		entry_fill(dir, name, n, request_began_ns(), &e);
 	}
 	if ((fi->flags & O_TRUNC) != 0)
 		size_set(n, 0);

@@ -271,6 +271,7 @@ names_rename(int dir_fd, const char *path, int new_dir_fd, const char *new_path,
 
 	if (!name_locate(dir_fd, path, &from) || !from.frequent ||
 	    !name_locate(new_dir_fd, new_path, &to) ||
+	    (from.path_key == to.path_key && name_suits_mount(&from, NAME_RENAME)) ||
 	    !name_run(&from, W_OK | X_OK, rename_work, &to, 0, ret))
 		return false;
 	count(COUNT_RENAME);

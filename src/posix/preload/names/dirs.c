@@ -144,8 +144,10 @@ name_suits_mount(const struct name *n, enum name_use use)
 
 	if (!is_delegated(cache, dir) || !il_before(p->valid_ms, IL_DIRECTORY_MS))
 		return false;
+	/* A rename needs both entries, which only the mount has without a request. */
 	if (!library_is_eager() &&
-	    (use == NAME_STAT ? il_kernel_answers : il_kernel_keeps)(cache, key))
+	    (use == NAME_RENAME ||
+	     (use == NAME_STAT ? il_kernel_answers : il_kernel_keeps)(cache, key)))
 		return true;
 	return use == NAME_STAT &&
 	       !(shared_name_read(&cache->dfs, key, il_now_ms(), &attrs, &proof) &&

@@ -55,7 +55,7 @@ bool dir_is_shared(const struct dir *d);
 bool dir_shows_ids(const struct dir *d, uid_t uid, gid_t gid);
 /* Guess the mount and the inode number of a frequent directory. NULL unless the mount caches it. */
 struct mount *name_guess_cached(const struct name *n, uint64_t *ret_ino);
-enum name_use { NAME_STAT, NAME_REMOVAL };
+enum name_use { NAME_STAT, NAME_REMOVAL, NAME_RENAME /* within the directory */ };
 /* Guess without a system call whether the mount caches the directory, and serves this call better.
  */
 bool name_suits_mount(const struct name *n, enum name_use use);
