@@ -27,7 +27,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   pic: true)
 
 proto_lib = static_library('proto', 'object/obj_proto.c', 'object/obj_groups.c', 'object/wide_proto.c', 'object/window_proto.c', 'object/use_proto.c', 'object/reserve_proto.c', 'object/lock_proto.c', 'deleg_proto.c', 'object/dtx_proto.c', 'object/ec_proto.c', 'object/tx_proto.c', 'object/catch_proto.c', 'security/capability.c',
-  'security/credential.c', 'feature.c', 'metrics/load.c', 'metrics/metrics_pages.c', 'metrics/op_stats.c', 'security/senders.c', 'object/diff_proto.c', 'object/multi_get.c', proto_gen_headers,
+  'security/credential.c', 'feature.c', 'metrics/load.c', 'metrics/metrics_pages.c', 'metrics/op_stats.c', 'security/senders.c', 'object/diff_proto.c', 'object/multi_get.c', 'object/multi_size.c', proto_gen_headers,
   'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],

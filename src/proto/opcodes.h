@@ -175,6 +175,7 @@ enum proto_opc {
 	OPC_OBJ_DELEG = 0x0410,    /* proto/deleg_proto.h */
 
 	OPC_OBJ_MULTI_GET = 0x0470, /* proto/object/multi_get.h */
+	OPC_OBJ_MULTI_SIZE,         /* proto/object/multi_size.h */
 
 	OPC_OBJ_SUMMARY = 0x0430, /* proto/object/wide_proto.h */
 	OPC_OBJ_APPEND_LOCK,

@@ -306,6 +306,8 @@ test('sim_waits', test_sim_waits, suite: ['sim', 'sanitized'], timeout: sim_plai
 test('sim_waits_many', test_sim_waits, env: long_run + {'SIM_RUNS': '60'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/test_stat_ahead.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: 'sim')
+test('sim_medium', executable('test_sim_medium', 'scenarios/delegation/test_medium.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: ['sim', 'sanitized'])
 test('sim_cold', executable('test_sim_cold', 'scenarios/delegation/test_cold.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: ['sim', 'sanitized'])
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',

@@ -117,6 +117,8 @@ struct inode_shard {
 	bool abandoned; /* its inodes count in the references of the mount */
 };
 
+constexpr uint32_t DFS_EXAMINED_NR = 4096;
+
 struct dfs {
 	daos_handle_t poh, coh;
 	int amode;                /* O_RDONLY or O_RDWR */
@@ -168,9 +170,13 @@ struct dfs {
 	struct inode_shard shards[DFS_SHARD_NR];
 	_Atomic size_t refs; /* one until it is unmounted, and then one for each inode */
 	_Atomic bool unmounted;
-	_Atomic size_t early_bytes;                /* of all early_body */
-	_Atomic uint8_t series_credit;             /* core/series.c */
-	_Atomic uint64_t series_bytes;             /* the size of the last large new file */
+	_Atomic size_t early_bytes;    /* of all early_body */
+	_Atomic uint8_t series_credit; /* core/series.c */
+	_Atomic uint64_t series_bytes; /* the size of the last large new file */
+	_Atomic bool removes_arrays;   /* names/remove.c: the last file had one */
+	/* attr/sizes.c: references to the last files that were measured ahead. */
+	struct dfs_inode *_Atomic examined[DFS_EXAMINED_NR];
+	_Atomic uint32_t examined_nr;
 	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c; under DFS_LOCK_TREE */
 	_Atomic uint64_t layout_nr;
 	/* names/dir_grow.c: */

@@ -80,7 +80,7 @@ client_deps = [client_core_dep, map_dep, proto_dep, net_dep, runtime_dep, base_d
 
 client_cold = static_library('client_cold',
   '../cont/cont_meta.c', '../cont/cont_snap.c', '../cont/adopt.c', '../cont/share.c', '../core/agent.c', '../core/prop_msg.c',
-  '../metrics/counts_csv.c', '../metrics/counts_file.c', '../object/whole/aggregate.c', '../object/whole/diff.c', '../object/obj_verify.c', '../object/multi_get.c',
+  '../metrics/counts_csv.c', '../metrics/counts_file.c', '../object/whole/aggregate.c', '../object/whole/diff.c', '../object/obj_verify.c', '../object/multi/multi_get.c', '../object/multi/multi_size.c', '../object/multi/source.c',
   '../object/obj_walk.c', '../object/whole/losses.c', '../object/whole/oit.c', '../object/whole/rollback.c', '../object/whole/rollback_space.c', '../object/whole/unnamed.c', '../pipeline/compile.c',
   '../pool/attr.c', '../pool/pool_query.c', '../pool/relay.c', '../pool/resume.c', '../quota/quota.c',
   '../pool/ask.c', '../undelete/undelete.c',

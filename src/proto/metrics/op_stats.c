@@ -23,6 +23,7 @@ op_kind_of(uint32_t opc)
 	case OPC_OBJ_PIPELINE:
 		return OP_KIND_LIST;
 	case OPC_OBJ_QUERY_KEY:
+	case OPC_OBJ_MULTI_SIZE:
 		return OP_KIND_QUERY;
 	case OPC_TX_COMMIT:
 		return OP_KIND_COMMIT;

@@ -3,7 +3,7 @@ obj_svc_lib = static_library('obj_svc', 'obj_svc.c', 'obj_rw.c', 'obj_key.c', 'o
   'obj_groups.c', 'obj_csum.c', 'obj_dtx.c', ec_request_sources,
   'obj_atime.c',
   'loss/merge.c', 'loss/reset.c', 'obj_executed.c', 'obj_fence.c', 'obj_flight.c', 'obj_repair.c', 'obj_seen.c', 'obj_tx.c', 'obj_class.c',
-  'wide/append_lock.c', 'wide/cut.c', 'wide/end.c', 'wide/mark.c', 'wide/named.c', 'wide/own_call.c', 'wide/short.c', 'wide/spans.c', 'wide/spread.c', 'wide/summary.c', 'wide/truncation.c',
+  'wide/append_lock.c', 'wide/cut.c', 'wide/end.c', 'wide/mark.c', 'wide/named.c', 'wide/own_call.c', 'wide/short.c', 'wide/multi_size.c', 'wide/spans.c', 'wide/spread.c', 'wide/summary.c', 'wide/truncation.c',
   'window/staged.c', 'window/window.c',
   'directory/conditions.c', 'directory/layout.c', 'directory/precedence.c', 'directory/size.c', 'directory/time.c',
   'locks/merge.c', 'locks/queue.c', 'locks/stored.c',

@@ -390,6 +390,9 @@ void obj_punch_handle(struct rpc_in *in, void *arg);
 void obj_list_handle(struct rpc_in *in, void *arg);
 void obj_pipeline_handle(struct rpc_in *in, void *arg);
 void obj_anchor_handle(struct rpc_in *in, void *arg);
+/* Answer a query that has passed obj_read_begin(). *rep must be zero. */
+int co_fn obj_query_admitted(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
+			     const struct obj_query *m, struct obj_query_rep *rep);
 void obj_query_handle(struct rpc_in *in, void *arg);
 
 /* obj_class.c: call it before a request stores a value. -DER_INVAL: the object's class is too weak

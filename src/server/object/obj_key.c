@@ -284,12 +284,34 @@ query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
 		   : obj_fence_revoking(svc, in, *ret_cont, &m->head, m->revoke);
 }
 
+int co_fn
+obj_query_admitted(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
+		   const struct obj_query *m, struct obj_query_rep *rep)
+{
+	struct obj_query_rep marked = {0};
+	int rc = obj_mark_admit_query(svc, cont, m, &marked);
+
+	if (rc == 0 && m->want_summary)
+		rc = summary_tell(svc, in, cont, &m->head, rep);
+	if (rc == 0)
+		rc = obj_read_damaged(svc, cont, &m->head, query_run(svc, in, cont, m, rep));
+	if (rc == 0 && marked.set.prefix != 0) {
+		marked.max_epoch = rep->max_epoch;
+		marked.dkey_nr = marked.dkey;
+		*rep = marked;
+	} else if (rc == 0) {
+		obj_span_query(svc, cont, m, rep);
+		svc->stats.query_nr++;
+	}
+	return rc;
+}
+
 void
 obj_query_handle(struct rpc_in *in, void *arg)
 {
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
-	struct obj_query_rep rep = {0}, marked = {0};
+	struct obj_query_rep rep = {0};
 	uint8_t buf[224];
 	struct codec_wr wr;
 	struct obj_query m;
@@ -299,19 +321,7 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = query_begin(svc, in, &m, &cont);
 	if (rc == 0)
-		rc = obj_mark_admit_query(svc, cont, &m, &marked);
-	if (rc == 0 && m.want_summary)
-		rc = summary_tell(svc, in, cont, &m.head, &rep);
-	if (rc == 0)
-		rc = obj_read_damaged(svc, cont, &m.head, query_run(svc, in, cont, &m, &rep));
-	if (rc == 0 && marked.set.prefix != 0) {
-		marked.max_epoch = rep.max_epoch;
-		marked.dkey_nr = marked.dkey;
-		rep = marked;
-	} else if (rc == 0) {
-		obj_span_query(svc, cont, &m, &rep);
-		svc->stats.query_nr++;
-	}
+		rc = obj_query_admitted(svc, in, cont, &m, &rep);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_query_rep_encode(&wr, &rep);
 	obj_finish(svc, in, cont, rc, &wr);

@@ -34,6 +34,7 @@
 #include "server/object/loss/reset.h"
 #include "server/object/obj_executed.h"
 #include "server/object/obj_multi_get.h"
+#include "server/object/wide/multi_size.h"
 #include "server/object/obj_quota.h"
 #include "proto/object/summary_defs.h"
 #include "server/dtx/move.h"
@@ -525,6 +526,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_OBJ_PUNCH, obj_punch_handle},
 	    {OPC_OBJ_LIST, obj_list_handle},
 	    {OPC_OBJ_QUERY_KEY, obj_query_handle},
+	    {OPC_OBJ_MULTI_SIZE, obj_multi_size_handle},
 	    {OPC_OBJ_GROUPS, obj_groups_handle},
 	    {OPC_DTX_UPDATE, obj_keep_update_handle},
 	    {OPC_DTX_PUNCH, obj_keep_punch_handle},

@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests alone_locks lasting_lock_is_stored alone_appends alone_reads alone_closes alone_punches
+full_tests libraries_cost_no_more library_removes_its_new_files medium_files_are_examined_together
 
 setup() {
 	qs --ranks 3 --size 2GiB --no-copy
@@ -135,5 +136,71 @@ alone_punches() { # a program that trims its log punches from the beginning each
 		costs 30 fallocate --punch-hole -o 0 -l "$((mib + 4))M" "$mnt/trimmed$mib"
 		cmp -i "${mib}M:0" -n 4M "other/trimmed$mib" /dev/zero
 		not cmp -s -i "$((mib + 4))M:0" -n 4M "other/trimmed$mib" /dev/zero
+	done
+}
+
+# Renewals of leases depend on the machine's speed.
+data_requests() { echo $(($(requests) - $(metric daos_engine_requests_total 'op=obj_deleg'))); }
+requests_in_new_directory() { # requests_in_new_directory LIBRARY SCRIPT
+	local dir before
+	dir=$(mktemp -d "$mnt/programs/XXXXXX")
+	before=$(data_requests)
+	env -C "$dir" LD_PRELOAD="${1:+$prefix/lib64/$1}" "$2" || return
+	echo $(($(data_requests) - before))
+}
+
+# A library connects with up to ten requests. On a busy machine a delegation can lapse, so it has three attempts.
+libraries_cost_no_more() {
+	local script library most
+	mkdir -p "$mnt/programs/shared"
+	env -C "$mnt/programs/shared" "$root/bench/programs/git/prepare.sh"
+	cat >redirected <<-'END'
+		#!/bin/sh -e
+		# An inherited output, and a large file that is read before it is written.
+		head -c 4M /dev/zero | dd of=large bs=4M iflag=fullblock status=none
+		python3 -c 'import os
+		print("begin", flush=True)
+		fd = os.open("large", os.O_RDWR)
+		os.pwrite(fd, os.pread(fd, 2 << 20, 0), 0)
+		for i in range(100):
+		    open(f"{i}.new", "w").close()
+		    os.rename(f"{i}.new", str(i))
+		    os.stat(str(i))' >log
+	END
+	chmod +x redirected
+	is_within() { [ "$(requests_in_new_directory "$library" "$script" | tee /dev/stderr)" -le "$most" ]; }
+	for script in "$PWD/redirected" "$root"/bench/programs/{sqlite,git}/run.sh; do
+		most=$(($(requests_in_new_directory '' "$script") * 102 / 100 + 10))
+		for library in libpil4dfs.so libioil.so; do
+			echo "$script under $library: at most $most"
+			is_within || is_within || is_within
+		done
+	done
+}
+
+library_removes_its_new_files() { # after the 64 calls that pay for a connection
+	kernel_removals() { echo $((1 + $(daos -j filesystem query "$mnt" | jq .response.activity.calls.remove.calls))); }
+	mkdir "$mnt/brief"
+	meter=kernel_removals costs 80 env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" python3 -c 'import os, sys
+names = [f"{sys.argv[1]}/{i}" for i in range(400)]
+for name in names:
+    os.close(os.open(name, os.O_CREAT | os.O_WRONLY))
+for name in names:
+    os.unlink(name)' "$mnt/brief"
+	rmdir "$mnt/brief"
+}
+
+medium_files_are_examined_together() {
+	local command
+	mkdir "$mnt/images" cold
+	python3 -c 'import sys; [open(f"{sys.argv[1]}/{i}", "wb").write(bytes(40000 + i)) for i in range(600)]' "$mnt/images"
+	sleep 6 # the write delegations end
+	listed() { find cold/images -type f -printf '%s\n' >sizes; }
+	numbered() { stat -c %s cold/images/{0..599} >sizes; }
+	for command in listed numbered; do
+		dfuse -m "$work/cold" --pool tank --cont home
+		meter=data_requests costs 120 "$command"
+		sort -n sizes | cmp - <(seq 40000 40599)
+		unmount "$work/cold"
 	done
 }

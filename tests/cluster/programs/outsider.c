@@ -19,6 +19,7 @@
 #include "client/core/agent.h"
 #include "proto/object/diff_proto.h"
 #include "proto/object/multi_get.h"
+#include "proto/object/multi_size.h"
 #include "proto/object/executed.h"
 #include "proto/security/credential.h"
 #include "proto/opcodes.h"
@@ -168,6 +169,8 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 		    w,
 		    &(struct multi_get){
 			.head = head, .dkey = name, .akeys = {name, name}, .lens = {1}, .nr = 1});
+	else if (opc == OPC_OBJ_MULTI_SIZE)
+		multi_size_encode(w, &(struct multi_size){.head = head, .nr = 1});
 	else if (opc == OPC_OBJ_DIFF)
 		obj_diff_encode(w, &(struct obj_diff){.head = head});
 	else if (opc == OPC_TX_COMMIT)

@@ -11,6 +11,7 @@
 #include "fuzz_corpus.h"
 #include "proto/object/diff_proto.h"
 #include "proto/object/multi_get.h"
+#include "proto/object/multi_size.h"
 #include "proto/object/dtx_proto.h"
 #include "proto/object/obj_proto.h"
 #include "proto/object/tx_proto.h"
@@ -42,6 +43,8 @@ enum {
 	MSG_SPREAD_REP,
 	MSG_MULTI_GET,
 	MSG_MULTI_RESULT,
+	MSG_MULTI_SIZE,
+	MSG_MULTI_SIZE_RESULT,
 	MSG_NR,
 };
 
@@ -222,6 +225,24 @@ recode(unsigned int msg, const uint8_t *buf, size_t len, struct codec_wr *w)
 		rc = multi_result_decode(&rd, &m, &r);
 		if (rc == 0)
 			multi_result_encode(w, &r);
+		break;
+	}
+	case MSG_MULTI_SIZE: {
+		struct multi_size m;
+
+		rc = multi_size_decode(buf, len, &m);
+		if (rc == 0)
+			multi_size_encode(w, &m);
+		break;
+	}
+	case MSG_MULTI_SIZE_RESULT: {
+		struct multi_size_result r;
+		struct codec_rd rd;
+
+		codec_rd_init(&rd, buf, len);
+		rc = multi_size_result_decode(&rd, MULTI_SIZE_MAX, &r);
+		if (rc == 0)
+			multi_size_result_encode(w, &r);
 		break;
 	}
 	case MSG_SUMMARY: {

@@ -1,4 +1,5 @@
 /* Arrays of the double. */
+#include "client/object/multi/multi_size.h"
 #include "client/array/dense.h"
 #include "client/array/known_end.h"
 #include "client/array/merge.h"
@@ -225,6 +226,29 @@ dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
 		++*ret_chunk_nr;
 	pthread_mutex_unlock(&mem.lock);
 	return rc;
+}
+
+/* Like a target that is away, it omits every third array. */
+void
+dc_array_multi_size(daos_handle_t coh, const daos_obj_id_t *oids, uint32_t nr,
+		    struct dc_array_size *ret_sizes)
+{
+	const daos_size_t chunk_bytes = 1ULL << 30; /* so a second chunk gives a larger size */
+
+	for (uint32_t i = 0; i < nr; i++) {
+		struct dc_array_size *size = &ret_sizes[i];
+		uint64_t chunk_nr = 0;
+		daos_handle_t oh;
+
+		*size = (struct dc_array_size){};
+		if (i % 3 == 2 || daos_array_open_with_attr(coh, oids[i], DAOS_TX_NONE, DAOS_OO_RO,
+							    1, chunk_bytes, &oh, NULL) != 0)
+			continue;
+		if (dc_array_stat(oh, &size->bytes, &size->changed, &chunk_nr) != 0 ||
+		    size->bytes > chunk_bytes)
+			size->bytes = 0;
+		daos_array_close(oh, NULL);
+	}
 }
 
 /* The double does not tell holes from zeros, so its callers always take their other way. */

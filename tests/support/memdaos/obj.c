@@ -4,7 +4,7 @@
  */
 #include "memdaos_internal.h"
 
-#include "client/object/multi_get.h"
+#include "client/object/multi/multi_get.h"
 
 /* --- scatter lists, by a position in their bytes --- */
 

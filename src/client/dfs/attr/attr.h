@@ -14,6 +14,21 @@ int dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e);
 /* Read the inode and measure it, in one round where that is possible. */
 int inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
 void inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st);
+/* Is the remembered size of a file right, at the time of this probe? */
+bool measure_is_known(struct dfs_inode *inode, struct generation_probe probe);
+/* Remember a size that was asked for after the probe. */
+void measure_note(struct dfs_inode *inode, struct generation_probe probe, struct measure m);
+
+/* --- sizes.c --- */
+
+/* Measure as many listed files as possible, with few requests. Each of those gets its inode in
+ * ret_inodes, with a reference. began_ns is the time at which the listing was asked for. */
+void files_measure(struct dfs_inode *dir, const struct dirent *dirs,
+		   const struct dfs_entry *entries, uint32_t nr, uint64_t began_ns,
+		   struct dfs_inode **ret_inodes);
+/* On a mount with delegations: measure a file with its neighbours, if those are likely to follow.
+ */
+void files_measure_ahead(struct dfs_inode *inode);
 
 /* --- permit.c --- */
 

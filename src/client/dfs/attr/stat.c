@@ -239,26 +239,50 @@ measure_for_reader(struct dfs_inode *inode, const struct dfs_entry *e, uint64_t 
 	return rc;
 }
 
+bool
+measure_is_known(struct dfs_inode *inode, struct generation_probe probe)
+{
+	bool known;
+
+	inode_lock(inode);
+	known = probe.generation != 0 && inode->measure.generation == probe.generation;
+	inode_unlock(inode);
+	return known ||
+	       measure_is_final(inode->dfs, inode); /* the log may have got data meanwhile */
+}
+
+void
+measure_note(struct dfs_inode *inode, struct generation_probe probe, struct measure m)
+{
+	m.told = true;
+	inode_lock(inode);
+	m.generation = generation_of_locked(inode, probe);
+	if (m.asked_ns >= inode->measure.asked_ns && !inode->gone)
+		inode->measure = m;
+	inode_unlock(inode);
+}
+
 static int
 file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 {
 	struct generation_probe probe = {0};
 	uint64_t asked_ns;
 	struct measure m;
-	bool known, doubted, cold;
+	bool known, doubted, cold, reads;
 	int rc = 0;
 
 	if ((e->flags & E_HANDED_OUT) == 0)
 		probe = generation_probe(inode);
 	inode_lock(inode);
-	known = probe.generation != 0 && inode->measure.generation == probe.generation;
 	cold = probe.generation != 0 && !inode->measure.told && (e->flags & E_DELAYED) == 0;
 	inode_unlock(inode);
+	reads = cold && first_chunk_is_wanted(dfs);
+	if (cold && !reads)
+		files_measure_ahead(inode);
 	asked_ns = mono_ns();
-	known |= measure_is_final(dfs, inode); /* the log may have got data during the probe */
+	known = measure_is_known(inode, probe);
 	if (!known)
-		rc = cold && first_chunk_is_wanted(dfs) ? measure_for_reader(inode, e, asked_ns, &m)
-							: entry_measure(dfs, e, &m);
+		rc = reads ? measure_for_reader(inode, e, asked_ns, &m) : entry_measure(dfs, e, &m);
 	if (!known && rc == 0)
 		rc = delay_size_limit(dfs, inode, m.size, &m.size);
 	doubted = !known && rc == 0 && may_be_freed(inode, e, m.size);
@@ -273,13 +297,8 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	/* dfuse may be about to answer a lookup, so a file that is being freed keeps its size. */
 	if (doubted && inode_entry(inode).nlink == 0 && dfs->serves && !is_kept(inode))
 		return 0;
-	m.told = true;
 	m.asked_ns = asked_ns;
-	inode_lock(inode);
-	m.generation = generation_of_locked(inode, probe);
-	if (asked_ns >= inode->measure.asked_ns && !inode->gone)
-		inode->measure = m;
-	inode_unlock(inode);
+	measure_note(inode, probe, m);
 	return 0;
 }
 

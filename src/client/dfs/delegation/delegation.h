@@ -84,6 +84,11 @@ bool first_chunk_is_wanted(const dfs_t *dfs);
 /* Keep the bytes that have come with the measure of asked_ns. It takes data, which may be NULL. */
 void first_chunk_keep(struct dfs_inode *inode, uint64_t asked_ns, char *data, size_t len);
 
+/* Record that the size of this file is not known. Returns up to `most` files of the directory whose
+ * sizes are now worth fetching together, or 0. */
+uint32_t delegs_sizes_ahead(struct dfs_inode *dir, const char *name, struct dirent *dirs,
+			    struct dfs_entry *entries, uint32_t most);
+
 /* --- directories --- */
 
 struct listed_name {

@@ -41,6 +41,7 @@ struct item {
 	struct cached *of;
 	uint8_t state;
 	bool torn;        /* changes of the servers have overlapped, in an unknown order */
+	bool is_examined; /* sizes_ahead.c */
 	uint8_t absent;   /* extended attributes, as in xattrs.c */
 	uint32_t busy_nr; /* such changes under way */
 	uint64_t seq;     /* of its last delayed change */
@@ -89,6 +90,7 @@ struct cached {
 	uint32_t busy_nr, punch_nr; /* changes of the servers under way: all, and of the whole */
 	uint32_t miss_nr, body_credit;
 	uint32_t body_miss_nr;   /* reads of small files that have waited for the servers */
+	uint32_t size_miss_nr;   /* the same for the sizes of larger ones */
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
 	uint64_t exclusive;      /* a home, or a page delegation: the files with exclusive pages */
 	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */

@@ -150,6 +150,8 @@ inode_put(dfs_t *dfs, struct dfs_inode *inode)
 void
 inodes_abandon(dfs_t *dfs)
 {
+	for (uint32_t i = 0; i < DFS_EXAMINED_NR && i < dfs->examined_nr; i++)
+		inode_put(dfs, dfs->examined[i]);
 	dfs->unmounted = true;
 	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
 		shard_lock(i);

@@ -23,6 +23,8 @@ struct name_change {
 	bool removes;     /* NOTE_REMOVES */
 	bool renames;     /* NOTE_RENAMES */
 	bool conditional; /* the next attempt may replace name_read() by conditions */
+	bool
+	    has_tried_plain; /* a removal has spent a request on the guess that the file is small */
 	/* What the file that loses its name probably has, or 0. */
 	daos_size_t likely_size;
 	/* Of one attempt: */

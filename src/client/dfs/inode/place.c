@@ -29,7 +29,7 @@
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
-#include "client/object/multi_get.h"
+#include "client/object/multi/multi_get.h"
 #include "client/object/obj_position.h"
 #include "proto/feature.h"
 

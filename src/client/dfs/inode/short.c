@@ -31,11 +31,27 @@ classes_fit(daos_obj_id_t dir, daos_obj_id_t array)
 	return failures > 0 && class_failures(daos_obj_id2class(array)) >= failures;
 }
 
+/* The servers refuse a size that is too low, and an unknown one costs a query. Punching the array
+ * on all members instead costs at most one more flush where they have up to two data cells. */
+static daos_size_t
+size_guess(dfs_t *dfs, const struct name_change *nc, const struct dfs_entry *e)
+{
+	const daos_size_t size = nc->likely_size ?: size_last_seen(dfs, e->oid);
+
+	if (size != DC_SIZE_UNKNOWN)
+		return size;
+	if ((e->flags & E_ARRAY_TIME) != 0)
+		return 1; /* it has at most one cell */
+	return nc->has_tried_plain && !dfs->serves && class_data_nr(daos_obj_id2class(e->oid)) <= 2
+		   ? min(chunk_for_new(dfs, NULL, e->chunk_size), DC_SHORT_BYTES)
+		   : DC_SIZE_UNKNOWN;
+}
+
 bool
 short_array_punch(dfs_t *dfs, daos_handle_t th, const struct name_change *nc, struct slot s,
 		  const struct dfs_entry *e)
 {
-	daos_size_t size = nc->likely_size ?: size_last_seen(dfs, e->oid);
+	const daos_size_t size = size_guess(dfs, nc, e);
 	daos_handle_t oh;
 	int rc;
 

@@ -6,6 +6,7 @@
 #include <daos/common.h>
 
 #include "base/ids/oid_range.h"
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
@@ -142,8 +143,9 @@ struct listed {
 	struct stat
 	    *stats; /* not NULL: an entry that says all needs no object; others get mode 0 */
 	uint64_t began_ns;
-	struct dfs_inode **linked; /* NULL, or the result of links_follow() */
-	uint32_t *slow;            /* indexes of the entries that need requests */
+	struct dfs_inode **linked;   /* NULL, or the result of links_follow() */
+	struct dfs_inode **measured; /* NULL, or that of files_measure() */
+	uint32_t *slow;              /* indexes of the entries that need requests */
 	uint32_t slow_nr, next;
 	int rc; /* the first error but ENOENT */
 };
@@ -188,7 +190,9 @@ listed_open(struct listed *l, uint32_t i)
 	if (rc == 0)
 		rc = obj_new(dfs, inode, dfs->amode | O_PATH, &l->objs[i]);
 	/* The kernel asks dfuse for a directory's attributes in any case. */
-	if (rc == 0 && !(dfs->serves && S_ISDIR(inode->type)))
+	if (rc == 0 && l->measured != NULL && l->measured[i] != NULL)
+		atime_refresh(dfs, &l->entries[i]);
+	else if (rc == 0 && !(dfs->serves && S_ISDIR(inode->type)))
 		rc = listed_measure(l, i);
 	if (rc != 0 && l->objs[i] != NULL) {
 		dfs_release(l->objs[i]);
@@ -233,9 +237,14 @@ listed_open_all(struct listed *l, uint32_t nr)
 	}
 	if (link_nr > 1 && (l->linked = calloc(nr, sizeof(struct dfs_inode *))) != NULL)
 		links_follow(l->dir->inode, l->dirs, l->entries, nr, l->linked);
+	if (l->slow_nr > 1 && (l->measured = calloc(nr, sizeof(struct dfs_inode *))) != NULL)
+		files_measure(l->dir->inode, l->dirs, l->entries, nr, l->began_ns, l->measured);
 	rc = l->slow_nr == 0 ? 0 : together(min(l->slow_nr, INODES_AT_ONCE), listed_worker, l);
 	for (uint32_t i = 0; l->linked != NULL && i < nr; i++) /* left only after an error */
 		inode_put(l->dir->dfs, l->linked[i]);
+	for (uint32_t i = 0; l->measured != NULL && i < nr; i++)
+		inode_put(l->dir->dfs, l->measured[i]);
+	free(l->measured);
 	free(l->linked);
 	free(l->slow);
 	if (l->rc == 0)

@@ -469,7 +469,7 @@ remove_plain(dfs_t *dfs, struct removal *r)
 	uint32_t slot = name_slot(r->dir, r->name);
 	int rc = ENOENT;
 
-	if (dfs->balanced || (r->kinds & FILES) == 0 || r->read_first ||
+	if (dfs->balanced || (r->kinds & FILES) == 0 || r->read_first || dfs->removes_arrays ||
 	    dir_needs_stand_ins(r->dir))
 		return ENOENT;
 	leaving_begin(dfs, slot);
@@ -480,6 +480,7 @@ remove_plain(dfs_t *dfs, struct removal *r)
 	if (rc == EEXIST && helper_yields(dfs))
 		return ETXTBSY;
 	r->change.keeps = rc == EEXIST;
+	r->change.has_tried_plain = true;
 	return rc == EEXIST ? ENOENT : rc;
 }
 
@@ -502,6 +503,10 @@ remove_name(dfs_t *dfs, struct removal *r)
 		} while (rc == EAGAIN);
 		if (rc == 0)
 			dropped_finish(dfs, &r->dropped);
+		/* The next file is probably of the same kind. dfuse knows the kind of each. */
+		if (rc == 0 && !dfs->serves)
+			dfs->removes_arrays =
+			    S_ISREG(r->e.mode) && (r->e.flags & (E_SMALL | E_LINK)) == 0;
 	}
 	if (rc == 0)
 		dir_stamp_at(dfs, r->dir, r->change.time_ns);

@@ -236,7 +236,7 @@ race(struct site *s)
 	const bool opens = roll(s, 3) == 0, crashes = !opens && roll(s, 3) == 0;
 	const uint32_t engine = roll(s, ENGINE_NR);
 
-	s->class = roll(s, 3) == 0 ? OC_RP_3G2 : OC_EC_4P2G2;
+	s->class = roll(s, 3) == 0 ? OC_RP_3G2 : roll(s, 3) == 0 ? OC_EC_2P2G2 : OC_EC_4P2G2;
 	s->cell_nr = 1 + roll(s, 2);
 	on(s, &s->user, file_write);
 	if (roll(s, 3) != 0)
