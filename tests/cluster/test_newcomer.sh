@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests addresses help_examples why_slow own_limits
+full_tests what_would_help
 
 addresses() {
 	local command
@@ -127,6 +128,29 @@ why_slow() {
 	limited() { dd if=/dev/zero of=first/counted bs=256k count=4 status=none && figure first '.waited_seconds.limits > 0.2'; }
 	eventually limited
 	daos -j filesystem query first --interval 1 | jq -e '.response | length == 1 and .[0].calls.write.calls == 0'
+}
+
+advice_after() { # advice_after MODE COMMAND: what a new mount with that write-behind says after the command
+	mkdir -p advised
+	dfuse -m advised --pool tank --cont home --write-behind="$1"
+	(cd "$(mktemp -d advised/XXXXXX)" && eval "$2")
+	daos filesystem query advised >said
+	daos -j filesystem query advised | jq -r .response.activity.advice.write_behind
+	unmount advised
+}
+what_would_help() {
+	# shellcheck disable=SC2016
+	local records='dd if=/dev/zero of=file bs=100 count=500 status=none' files='for i in {1..300}; do echo >$i; done'
+	[ "$(advice_after off "$records")" = on ]
+	grep 'small writes' said && grep 'those writes are lost' said
+	[ "$(advice_after off "$files")" = all ]
+	grep 'new files' said && grep read-only said
+	[ "$(advice_after on "$records")" = null ]
+	[ "$(advice_after all "$files")" = null ]
+	[ "$(advice_after off "$records oflag=dsync")" = null ]
+	[ "$(advice_after off 'dd if=/dev/zero of=file bs=512k count=120 status=none && rm file')" = null ]
+	[ "$(advice_after off 'echo >file')" = null ]
+	not grep write-behind said
 }
 
 own_limits() {

@@ -45,6 +45,67 @@ row_add(struct cli_table *table, const char *name, struct dfuse_call c, double p
 			 (json_int_t)c.cached_nr);
 }
 
+struct advice {
+	const char *cause, *mode, *risk;
+};
+
+/* What other nodes, limits and absent servers hold up would wait with write-behind too. */
+static const struct advice *
+advice_choose(const struct dfuse_calls *now, const struct dfuse_calls *was, uint64_t *ret_percent)
+{
+	constexpr uint64_t enough_calls = 100;
+	static const struct advice writes = {
+	    "small writes", "on",
+	    "It gathers the writes of new files until close or fsync, for about a second at most.\n"
+	    "If the node fails meanwhile, those writes are lost, although they have returned."};
+	static const struct advice files = {
+	    "new files and their small writes", "all",
+	    "It stores changes about a second later, even after close. If the node fails "
+	    "meanwhile,\n"
+	    "they are lost, and a mount that has lost any becomes read-only. Use it only on a "
+	    "mount\n"
+	    "that serves a single job, and end each step of the job with `sync DIR`."};
+	const uint64_t other_ns = now->recall_ns - was->recall_ns + now->limit_ns - was->limit_ns +
+				  now->absence_ns - was->absence_ns;
+	const uint64_t write_ns =
+	    now->delay == DELAYS_NOTHING ? now->small_write_ns - was->small_write_ns : 0;
+	const uint64_t create_ns = now->of[CALL_CREATE].ns - was->of[CALL_CREATE].ns;
+	uint64_t all_ns = 0, nr = 0;
+
+	for (int k = 0; k < CALL_KIND_NR; k++) {
+		const struct dfuse_call *a = &now->of[k], *b = &was->of[k];
+
+		all_ns += a->ns - b->ns;
+		if (k == CALL_CREATE || (k == CALL_WRITE && write_ns > 0))
+			nr += (a->nr - a->cached_nr) - (b->nr - b->cached_nr);
+	}
+	if (now->delay == DELAYS_UNKNOWN || now->delay == DELAYS_ALL || nr < enough_calls ||
+	    write_ns + create_ns <= other_ns + all_ns / 2)
+		return nullptr;
+	/* The smaller risk, if it gains nearly as much. */
+	if (write_ns > other_ns + all_ns / 2 && write_ns > 4 * create_ns) {
+		*ret_percent = (write_ns - other_ns) / (all_ns / 100 + 1);
+		return &writes;
+	}
+	*ret_percent = (write_ns + create_ns - other_ns) / (all_ns / 100 + 1);
+	return &files;
+}
+
+static json_t *
+advice_show(FILE *out, const struct dfuse_calls *now, const struct dfuse_calls *was)
+{
+	uint64_t percent;
+	const struct advice *a = advice_choose(now, was, &percent);
+
+	if (a == nullptr)
+		return json_null();
+	fprintf(out, "\n%" PRIu64 "%% of the time went to %s, which each wait for the drives.\n",
+		percent, a->cause);
+	fprintf(out, "A mount with --write-behind=%s would be faster.\n%s\n", a->mode, a->risk);
+	return json_pack("{s:s,s:I,s:s,s:s}", "cause", a->cause, "percent", (json_int_t)percent,
+			 "write_behind", a->mode, "risk", a->risk);
+}
+
 json_t *
 calls_show(struct cli *cli, const struct dfuse_calls *now, const struct dfuse_calls *before)
 {
@@ -86,6 +147,6 @@ calls_show(struct cli *cli, const struct dfuse_calls *now, const struct dfuse_ca
 				    json_real((double)waits[i].ns / SECOND_NS));
 	}
 	fprintf(out, ".\n");
-	return json_pack("{s:f,s:o,s:o}", "seconds", seconds, "calls", calls, "waited_seconds",
-			 waited);
+	return json_pack("{s:f,s:o,s:o,s:o}", "seconds", seconds, "calls", calls, "waited_seconds",
+			 waited, "advice", advice_show(out, now, &was));
 }

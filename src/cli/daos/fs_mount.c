@@ -163,7 +163,9 @@ usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_re
 static bool
 calls_ask(struct cli *cli, struct dfuse_calls *ret)
 {
-	return mount_ask(cli_arg(cli, 0), USAGE_XATTR_CALLS, ret, sizeof(*ret)) == sizeof(*ret);
+	*ret = (struct dfuse_calls){};
+	return mount_ask(cli_arg(cli, 0), USAGE_XATTR_CALLS, ret, sizeof(*ret)) >=
+	       (ssize_t)offsetof(struct dfuse_calls, small_write_ns);
 }
 
 static int

@@ -43,12 +43,16 @@ struct dfuse_call {
 	uint64_t nr, bytes, ns;
 	uint64_t cached_nr; /* answered without asking a server */
 };
+/* A dfuse of release 10 does not tell it. */
+enum usage_delay : uint64_t { DELAYS_UNKNOWN, DELAYS_NOTHING, DELAYS_WRITES, DELAYS_ALL };
 /* Sums since the process began to serve. Calls that overlap each count their whole time. */
 struct dfuse_calls {
 	uint64_t id; /* of that process */
 	uint64_t age_ns;
 	uint64_t recall_ns, limit_ns, absence_ns; /* as in struct dc_waits */
 	struct dfuse_call of[CALL_KIND_NR];
+	uint64_t small_write_ns; /* of the small writes whose programs have not asked for O_SYNC */
+	enum usage_delay delay;  /* the mount's write-behind */
 };
 
 #endif

@@ -1,6 +1,7 @@
 /* See calls.h. */
 #include "posix/fuse/calls.h"
 
+#include <fcntl.h>
 #include <string.h>
 
 #include "posix/fuse/request.h"
@@ -68,6 +69,16 @@ add(_Atomic uint64_t *count, uint64_t nr)
 			      memory_order_relaxed);
 }
 
+/* Would write-behind gather it with others? */
+static bool
+is_small_write(const struct fuse_write_in *write)
+{
+	constexpr uint32_t small_bytes = 256 << 10;
+
+	return write->size <= small_bytes && (write->flags & (O_DSYNC | O_DIRECT)) == 0 &&
+	       (write->write_flags & FUSE_WRITE_CACHE) == 0;
+}
+
 void
 call_count(struct call_counts *counts, const struct fuse_in_header *in,
 	   const struct fuse_out_header *out, uint64_t ns, bool cached)
@@ -85,11 +96,14 @@ call_count(struct call_counts *counts, const struct fuse_in_header *in,
 		add(&counts->of[kind].bytes, out->len - sizeof(*out));
 	if (kind == CALL_WRITE && out->error == 0)
 		add(&counts->of[kind].bytes, ((const struct fuse_write_in *)(in + 1))->size);
+	if (kind == CALL_WRITE && is_small_write((const struct fuse_write_in *)(in + 1)))
+		add(&counts->small_write_ns, ns);
 }
 
 void
 calls_add(const struct call_counts *counts, struct dfuse_calls *sum)
 {
+	sum->small_write_ns += counts->small_write_ns;
 	for (int kind = 0; kind < CALL_KIND_NR; kind++) {
 		sum->of[kind].nr += counts->of[kind].nr;
 		sum->of[kind].bytes += counts->of[kind].bytes;

@@ -10,6 +10,7 @@ struct call_counts {
 	struct {
 		_Atomic uint64_t nr, bytes, ns, cached_nr;
 	} of[CALL_KIND_NR];
+	_Atomic uint64_t small_write_ns;
 };
 
 /* Tell whether dfuse implements a request. The kernel falls back only after ENOSYS. */

@@ -135,6 +135,9 @@ usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		struct dfuse_calls calls = {0};
 
 		serve_calls(d, &calls);
+		calls.delay = n->vol->cache.delays_all     ? DELAYS_ALL
+			      : n->vol->cache.write_behind ? DELAYS_WRITES
+							   : DELAYS_NOTHING;
 		fuse_reply_buf(req, (const char *)&calls, MIN(size, sizeof(calls)));
 	} else if (strcmp(name, USAGE_XATTR_LOST) == 0) {
 		lost_reply(d, req, size);
