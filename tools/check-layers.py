@@ -38,7 +38,7 @@ STACKS = {
 # Subfolders that lie with their topic, but belong to the layer of another folder.
 LAYER_OF = {"server/ec/request/": "server/object/"}
 TEST = re.compile(r"/(test_|tests/)")
-VARIABLE = re.compile(r"^(?!static|extern|typedef|#)\w[\w *]*[ *](\w+)(?:\[\w*\])? =", re.M)
+VARIABLE = re.compile(r"^(?!static|constexpr|extern|typedef|#)\w[\w *]*[ *](\w+)(?:\[\w*\])? =", re.M)
 # A call, or any use of a name with an underscore: other words are mostly local variables.
 USE = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )(\w+(?=\()|\w+_\w+)")
 # posix and cli live on the public API; what they may take besides

@@ -228,7 +228,7 @@ dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
 	return rc;
 }
 
-/* Like a target that is away, it omits every third array. */
+/* Like a target that is away, it omits every third array. A hook sees only single queries. */
 void
 dc_array_multi_size(daos_handle_t coh, const daos_obj_id_t *oids, uint32_t nr,
 		    struct dc_array_size *ret_sizes)
@@ -241,8 +241,9 @@ dc_array_multi_size(daos_handle_t coh, const daos_obj_id_t *oids, uint32_t nr,
 		daos_handle_t oh;
 
 		*size = (struct dc_array_size){};
-		if (i % 3 == 2 || daos_array_open_with_attr(coh, oids[i], DAOS_TX_NONE, DAOS_OO_RO,
-							    1, chunk_bytes, &oh, NULL) != 0)
+		if (i % 3 == 2 || mem.hook != NULL ||
+		    daos_array_open_with_attr(coh, oids[i], DAOS_TX_NONE, DAOS_OO_RO, 1,
+					      chunk_bytes, &oh, NULL) != 0)
 			continue;
 		if (dc_array_stat(oh, &size->bytes, &size->changed, &chunk_nr) != 0 ||
 		    size->bytes > chunk_bytes)
