@@ -2,6 +2,8 @@
  */
 #include "client/dfs/inode/short.h"
 
+#include <daos/common.h>
+
 enum {
 	E_NEEDS_ORPHAN = E_SMALL | E_LOCKS | E_DELAYED | E_WATCHED | E_OPENED | E_HANDED_OUT |
 			 E_MIGRATED | E_MIGRATING | E_STAGED,
