@@ -2,14 +2,14 @@
 # The job scripts under Slurm, on two nodes without ssh. Each node is a mount namespace, and all addresses are on loopback.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests slurm_job
+full_tests slurm_job slurm_array
 
 pool=slurm-${shared##*[./]}
 export SLURM_CONF=$work/slurm.conf
 
 setup() { :; }
 
-slurm_start() {
+slurm_start() { # slurm_start [PROCTRACK-PLUGIN SECONDS-BEFORE-SIGKILL]
 	local node hook
 	for hook in prologue epilogue; do
 		printf '#!/bin/sh\nexec %s --state-dir %s --system %s\n' "$prefix/bin/daos-$hook.sh" "$work/state.\$SLURMD_NODENAME" \
@@ -20,7 +20,8 @@ slurm_start() {
 		SlurmctldHost=${HOSTNAME%%.*}(127.0.0.1)
 		AuthType=auth/none
 		CredType=cred/none
-		ProctrackType=proctrack/linuxproc
+		ProctrackType=proctrack/${1:-linuxproc}
+		KillWait=${2:-30}
 		StateSaveLocation=$work/slurm
 		SlurmdSpoolDir=$work/slurm.%n
 		SlurmctldPidFile=$work/slurmctld.pid
@@ -36,6 +37,7 @@ slurm_start() {
 		PartitionName=all Nodes=a,b Default=YES Hidden=YES
 		PrivateData=jobs
 	CONF
+	rm -rf slurm slurm.{a,b} state.{a,b} bin "$home1/job.out"
 	mkdir slurm slurm.{a,b} bin
 	for hook in ssh clush pdsh; do ln -s /bin/false bin/$hook; done
 	printf '#!/bin/sh -x\nexec %s "$@"\n' "$(command -v srun)" | install -D /dev/stdin traced/srun
@@ -50,8 +52,7 @@ submit() { # submit SCRIPT [OPTION...]: prints the job's id
 jobs_are() { [ "$(squeue -h | wc -l)" = "$1" ]; }
 is_idle() { [ -z "$(squeue -h)" ]; }
 
-slurm_steps() {
-	local job nodes task
+site_start() { # site_start [ARGUMENT-OF-SLURM_START...]
 	ip link set lo up
 	ip address add 192.0.2.1/32 dev lo # Slurm resolves no address on a machine that has only 127.0.0.1
 	qs --ranks 1 --size 1GiB --no-copy
@@ -59,8 +60,13 @@ slurm_steps() {
 	dmg pool set-prop tank "label:$pool"
 	allow_users "$pool"
 	as_user daos container create --type=POSIX "$pool" job
-	slurm_start
+	slurm_start "$@"
 	trap 'cat "$home1/job.out"' EXIT
+}
+
+slurm_steps() {
+	local job nodes task
+	site_start
 
 	submit 'set -e
 		said=$(launch-dfuse.sh $pool:job 2>&1)
@@ -177,10 +183,73 @@ slurm_logins() {
 	eventually not grep -F "/tmp/$pool" "/proc/$(cat slurmd.a.pid)/mounts"
 }
 
-slurm_job() { # without authentication, so in a network of its own; everything ends with its namespace of processes
+# Slurm finds dfuse by its cgroup. It is in the first task when that is cancelled, and in the second when that reaches its limit.
+# Only their scripts get SIGTERM, so dfuse is killed without warning.
+array_steps() {
+	local job task standby
+	echo $$ >"$group/cgroup.procs"
+	mkdir -p cgroup/freezer
+	mount --bind "$group" cgroup/freezer
+	printf 'CgroupPlugin=cgroup/v1\nCgroupMountpoint=%s\n' "$work/cgroup" >cgroup.conf
+	site_start cgroup 10
+	install -m 644 "$root/tests/cluster/programs/neighbour.py" "$home1"
+	job=$(submit 'me=$SLURM_ARRAY_TASK_ID
+		[ $me = 1 ] || until [ -e up.1 ]; do sleep 0.3; done
+		launch-dfuse.sh $pool:job || exit
+		[ $me != 2 ] || trap "sleep 1; echo last >$dir/checkpoint; sleep 600" TERM
+		if [ $me = 3 ]; then
+			/usr/bin/python3 neighbour.py $dir >steps && clean-dfuse.sh $pool:job && touch done
+		else
+			flock $dir/lock.$me sh -c "touch up.$me; sleep 600" & wait
+		fi' --array=1-3 -N 1 -w a --time=10 --open-mode=append)
+	process_of() { # process_of TASK NAME
+		pgrep -x "$2" | sed 's|.*|/proc/&/environ|' | xargs -r grep -lszx "SLURM_ARRAY_TASK_ID=$1" | cut -d / -f 3 | grep .
+	}
+	has_steps() { [ "$(wc -l <"$home1/steps")" -ge "$1" ]; }
+	goes_on() { eventually has_steps $(($(wc -l <"$home1/steps") + 3)); }
+	state_is() { scontrol show job "${job}_$1" | grep "JobState=$2"; }
+	eventually test -e "$home1/up.2" -a -s "$home1/steps"
+	process_of 1 dfuse
+
+	standby=$(process_of 3 dfuse-standby)
+	kill -STOP "$standby"
+	scancel "${job}_1"
+	eventually process_of 2 dfuse
+	kill -CONT "$standby"
+	eventually state_is 1 CANCELLED
+	goes_on
+
+	scontrol update "JobId=${job}_2" EndTime=now+1
+	eventually process_of 3 dfuse
+	eventually state_is 2 TIMEOUT
+	goes_on
+
+	touch "$home1/stop"
+	eventually is_idle
+	test -e "$home1/done"
+	not grep -F "/tmp/$pool" "/proc/$(cat slurmd.a.pid)/mounts"
+	as_user daos filesystem find "daos://$pool/job/checkpoint"
+}
+
+in_namespaces() { # Slurm has no authentication, so it gets a network of its own; everything ends with its namespace of processes
+	env root="$root" shared="$shared" work="$work" port="$port" group="${group:-}" unshare --net --pid --kill-child --mount-proc \
+		bash -exc '. "$0"; "$1"' "${BASH_SOURCE[0]}" "$1"
+}
+need_slurm() {
 	need_users
 	command -v slurmd slurmctld || skip "Slurm is not installed"
-	trap 'rm -rf --one-file-system "/tmp/$pool" "$work/sys"' EXIT
-	env root="$root" shared="$shared" work="$work" port="$port" unshare --net --pid --kill-child --mount-proc \
-		bash -exc '. "$0"; slurm_steps' "${BASH_SOURCE[0]}"
+	trap 'rm -rf --one-file-system "/tmp/$pool" "$work/sys"; [ -z "${group:-}" ] || eventually find "$group" -depth -type d -delete' EXIT
+}
+slurm_job() {
+	need_slurm
+	in_namespaces slurm_steps
+}
+slurm_array() {
+	need_slurm
+	/usr/bin/python3 -c 'import h5py' || skip "h5py is not installed"
+	local path
+	path=/sys/fs/cgroup/freezer$(sed -n 's/^[0-9]*:freezer://p' /proc/self/cgroup)/daos-test-$$
+	mkdir "$path" || skip "it needs the freezer of cgroup v1"
+	group=$path
+	in_namespaces array_steps
 }
