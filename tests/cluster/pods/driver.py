@@ -588,13 +588,20 @@ class Takeover(Case):
         self.kill(command)
         self.start(command)
 
-    def check(self):
+    def check(self, locked=True):
         self.count += 1
+        if not locked:  # A process that has lost a lock changes nothing until it has closed that descriptor.
+            for fd in (self.locked, self.plain):
+                self.fails(errno.EIO, os.write, fd, b"late")
+            os.dup2(self.plain, self.locked)
         os.pwrite(self.plain, b"x" * self.count, 0)
         self.assertEqual(Path(f"mnt/{self.name}.plain").read_bytes(), b"x" * self.count)
         with open(f"mnt/{self.name}") as other:
-            self.fails(errno.EWOULDBLOCK, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            os.write(self.locked, b"delayed")
+            if locked:
+                self.fails(errno.EWOULDBLOCK, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                os.write(self.locked, b"delayed")
+            else:
+                fcntl.flock(other, fcntl.LOCK_EX)
 
     def test_upgrades(self):
         self.check()
@@ -662,13 +669,18 @@ class Takeover(Case):
         self.check()
 
     def test_successor_killed(self):
-        """It dies while it waits for its predecessor, and so before it has a keeper."""
+        """It dies while it waits for its predecessor, and so before it has a keeper. The next one comes too late for the lock."""
         predecessor, = dfuses(self.containers["mounts"])
         os.kill(predecessor, signal.SIGSTOP)
         self.containers["mounts"].kill()
-        os.kill(eventually(lambda: dfuses(self.containers["node"]))[0], signal.SIGKILL)
+        successor = eventually(lambda: dfuses(self.containers["node"]))[0]
+        os.kill(self.containers["node"].pid, signal.SIGSTOP)
+        os.kill(successor, signal.SIGKILL)
         self.kill("mounts")
-        self.check()
+        with open(f"mnt/{self.name}") as taker:
+            fcntl.flock(taker, fcntl.LOCK_EX)
+        os.kill(self.containers["node"].pid, signal.SIGCONT)
+        self.check(locked=False)
         self.start("mounts")
 
     def test_open_after_unstaging(self):
@@ -761,7 +773,7 @@ class Takeover(Case):
         """The keeper is late, and a successor cannot tell whose change it is. The process may make none until it has closed the descriptor of its lost lock."""
         os.pwrite(self.plain, bytes(MIB), 0)
         dfuse, = dfuses(self.containers["mounts"])
-        keeper = int(subprocess.check_output(["pgrep", f"-P{dfuse}", "-x", "dfuse-keeper"]))
+        keeper, = (int(pid) for pid in os.listdir("/proc") if pid.isdigit() and process_status(pid)[::2] == ("dfuse-keeper", self.containers["mounts"].pid))
         engines = [int(pid) for pid in os.environ["ENGINES"].split()]
         with open(f"mnt/{self.name}.plain", "rb", 0) as other, ThreadPoolExecutor() as pool:
             for pid in engines:
