@@ -15,7 +15,6 @@
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/core/agent.h"
@@ -382,7 +381,7 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 }
 
 void
-dc_session_hold_for(const uuid_t cont, uint64_t session, uint32_t seconds)
+dc_session_hold_until(const uuid_t cont, uint64_t session, time_t end)
 {
 	Agent__Request req = AGENT__REQUEST__INIT;
 	Agent__Response *rep = NULL;
@@ -396,7 +395,7 @@ dc_session_hold_for(const uuid_t cont, uint64_t session, uint32_t seconds)
 	req.handle = msg_uuid(uuid);
 	if (agent_socket_path(path, sizeof(path)) == 0)
 		(void)agent_exchange(path, &req, HOLD_TIMEOUT_MS, &fd, &rep);
-	if (fd >= 0 && !hold_limit_set(fd, HOLD_TIMES_OFF + time(NULL) + seconds))
+	if (fd >= 0 && !hold_limit_set(fd, HOLD_TIMES_OFF + end))
 		close(fd);
 	agent__response__free_unpacked(rep, NULL);
 }

@@ -6,6 +6,7 @@
 #define CLIENT_HOLD_WATCH_H
 
 #include <stdint.h>
+#include <time.h>
 
 #include <daos_types.h>
 
@@ -16,9 +17,10 @@ __attribute__((visibility("default"))) void dc_holds_watch(bool (*fn)(const void
 /* Return the hold of a session of this process, as fn has got it; or NULL. */
 __attribute__((visibility("default"))) const void *dc_session_hold(daos_handle_t coh,
 								   uint64_t token);
-/* Hold a session of this node for so long, or until this process ends. It needs no daos_init(). */
-__attribute__((visibility("default"))) void dc_session_hold_for(const uuid_t cont, uint64_t session,
-								uint32_t seconds);
+/* Hold a session of this node until that second, or until this process ends. It needs no
+ * daos_init(). */
+__attribute__((visibility("default"))) void dc_session_hold_until(const uuid_t cont,
+								  uint64_t session, time_t end);
 /* Has this process gone on without a hold, because the agent did not answer? */
 __attribute__((visibility("default"))) bool dc_holds_missed(void);
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/statfs.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <daos/common.h>
@@ -64,7 +65,7 @@ sessions_hold(void)
 		uuid_t cont;
 
 		if (s->lock_session != 0 && uuid_parse(s->cont_uuid, cont) == 0)
-			dc_session_hold_for(cont, s->lock_session, HOLD_S);
+			dc_session_hold_until(cont, s->lock_session, time(NULL) + HOLD_S);
 	}
 	statfs(state_get()->mountpoint, &unused);
 	_exit(0);
