@@ -75,6 +75,8 @@ ROWS = [
     ("a short load trusts the kernel beside a write", SIZE, "(overtaken || is_being_written_locked(o)) &&", "overtaken &&", "load_beside_write_fails"),
     ("a short load trusts the kernel beside a notification", SIZE, "overtaken = is_unchecked(h) &&", "overtaken = false &&", "load_beside_notification_fails"),
     ("a short load gives the writer no time", SIZE, "rc = is_blind ? calls_await_locked(n) : 0;", "rc = 0;", "load_gives_writer_time"),
+    ("a read-ahead that fails for an exclusive page is no first attempt", SIZE, "refusal_note_locked(n->opened, load, false);", ";",
+     "lock_holder_loads_exclusive_last_page"),
     ("a short load trusts the kernel beside a truncation", SIZE, "*unsure |= h->node->is_truncating;", "", "load_beside_truncation_fails"),
     ("an answer proves that the size has fallen", SIZE, "return MAX(n->size.most, sizing_of(n->opened)->unproven_size);", "return n->size.most;", "answer_proves_no_size"),
     ("an overtaken seek succeeds", ATTR, "rc = size_check_seek(h, &state);", ";", "overtaken_seek_fails"),

@@ -506,6 +506,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		mapping_cover(n, &pio);
 		holes_note_load(n, &pio);
 		rc = interest_load(n, &pio) ?: exclusive_take(n, &pio);
+		if (rc == EINTR)
+			size_note_refused(h, &pio);
 	}
 	asked_ns = dfuse_now_ns();
 	if (rc == 0)

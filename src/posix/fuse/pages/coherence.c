@@ -352,7 +352,7 @@ mapping_cover(struct node *n, struct page_io *load)
 	told_note_load(n->opened);
 	node_lock(n);
 	while (m->covering) {
-		load->waits = true;
+		page_io_set_waiting(n->opened, load, true);
 		node_unlock(n);
 		if (job_await(&m->covering) != 0)
 			request_insist();
@@ -360,8 +360,8 @@ mapping_cover(struct node *n, struct page_io *load)
 	}
 	if (!m->filled) {
 		mapping_fill_locked(n);
-		load->waits = m->covering =
-		    is_tracked(m) && !is_covered(m) && others_may_write(n->vol);
+		m->covering = is_tracked(m) && !is_covered(m) && others_may_write(n->vol);
+		page_io_set_waiting(n->opened, load, m->covering);
 	}
 	if (m->covering) {
 		node_unlock(n);

@@ -143,9 +143,11 @@ take_send_locked(struct node *n, struct page_io *load, struct deleg_range range,
 	struct exclusive *x = exclusive_of(n->opened);
 	int rc;
 
-	load->waits = load->takes = true;
+	load->takes = true;
+	page_io_set_waiting(n->opened, load, true);
 	load->is_wanted = false;
 	x->taking_nr += !only_asks;
+	growth_waiters_wake_locked(n->opened);
 	node_unlock(n);
 	rc = dfs_obj_take(n->obj, range, only_asks, ret_take);
 	if (deleg_ranges_meet(ret_take->extent, load_range(load)))
@@ -271,26 +273,31 @@ exclusive_suspect_locked(struct node *n, uint64_t number)
 	x->shared = (struct deleg_range){};
 }
 
-/* The answer to a take of this node may be right behind the news of the next one. */
-static bool
-is_in_use(struct node *n, struct deleg_range range, uint64_t began_ns)
+/*
+ * Return for how much longer this node keeps pages that another node began to take at began_ns. A
+ * program gets to use a load, unless that waits. Even then, the answer to a take of this node may
+ * be right behind the news of the next one.
+ */
+static uint64_t
+hold_left_ns(struct node *n, struct deleg_range range, uint64_t began_ns)
 {
+	const uint64_t latest_ns = began_ns + DELEG_WAIT_MS / 10 * MS_NS, now_ns = dfuse_now_ns();
 	const struct exclusive *x = exclusive_of(n->opened);
-	const uint64_t now_ns = dfuse_now_ns();
 	const struct list *pos;
-	bool is_used;
+	uint64_t until_ns = 0;
 
 	node_lock(n);
-	is_used = deleg_ranges_meet(x->loaded, range) &&
-		  now_ns < x->loaded_ns + ((uint64_t)HOLD_MIN_NS << x->unused_nr);
+	if (deleg_ranges_meet(x->loaded, range))
+		until_ns = x->loaded_ns + ((uint64_t)HOLD_MIN_NS << x->unused_nr);
 	list_for_each (pos, page_ios(n->opened)) {
 		const struct page_io *pio = list_entry(pos, const struct page_io, link);
 
-		is_used |= pio->kind == PAGE_IO_LOAD && deleg_ranges_meet(load_range(pio), range) &&
-			   (!pio->waits || now_ns < began_ns + ANSWER_NS);
+		if (pio->kind == PAGE_IO_LOAD && deleg_ranges_meet(load_range(pio), range))
+			until_ns = MAX(until_ns, pio->waits ? began_ns + ANSWER_NS : latest_ns);
 	}
 	node_unlock(n);
-	return is_used && now_ns < began_ns + DELEG_WAIT_MS / 10 * MS_NS;
+	until_ns = MIN(until_ns, latest_ns);
+	return until_ns > now_ns ? until_ns - now_ns : 0;
 }
 
 bool
@@ -298,10 +305,12 @@ exclusive_give_up(struct node *n, struct deleg_range range)
 {
 	struct exclusive *x = exclusive_of(n->opened);
 	const uint64_t began_ns = dfuse_now_ns();
+	uint64_t left_ns;
 	bool was_dirty;
 
-	while (is_in_use(n, range, began_ns) && job_wait(&range, HOLD_MIN_NS / 2) == 0)
-		;
+	while ((left_ns = hold_left_ns(n, range, began_ns)) > 0)
+		if (job_await_within(page_ios(n->opened), left_ns) != 0)
+			break;
 	if (pages_store_and_drop(n, range) != 0)
 		pages_discard(n);
 	/* Before Linux 6.16, a page goes while an earlier writeback of it is on its way. */

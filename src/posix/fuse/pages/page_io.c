@@ -128,6 +128,16 @@ must_wait_locked(const struct opened *o, const struct page_io *pio)
 	return false;
 }
 
+void
+page_io_set_waiting(const struct opened *o, struct page_io *pio, bool waits)
+{
+	const bool begins = waits && !pio->waits;
+
+	pio->waits = waits;
+	if (begins && pio->kind == PAGE_IO_LOAD)
+		job_wake(page_ios(o));
+}
+
 int
 page_io_begin(struct node *n, struct page_io *pio)
 {
@@ -156,6 +166,7 @@ page_io_begin(struct node *n, struct page_io *pio)
 	}
 	list_push_back(page_ios(o), &pio->link);
 	writeback_arrived();
+	growth_waiters_wake_locked(o);
 	pio->recorded = pio->kind == PAGE_IO_LOAD && o->mapper_nr > 0;
 	if (pio->kind == PAGE_IO_LOAD && !pio->recorded)
 		n->unrecorded = true;
@@ -172,7 +183,7 @@ page_io_begin(struct node *n, struct page_io *pio)
 	if (pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED)
 		size_write_begin_locked(o);
 	while (rc == 0 && must_wait_locked(o, pio)) {
-		pio->waits = locks;
+		page_io_set_waiting(o, pio, locks);
 		node_unlock(n);
 		rc = job_await(page_ios(o));
 		node_lock(n);
@@ -339,7 +350,7 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	list_del(&pio->link);
 	others = !list_empty(page_ios(o));
 	node_unlock(n);
-	if (pio->awaited || (others && pio->kind != PAGE_IO_LOAD))
+	if (pio->awaited || others || pio->kind == PAGE_IO_LOAD)
 		job_wake(page_ios(o));
 	return rc;
 }

@@ -59,6 +59,8 @@ struct recent_writes {
 const struct recent_writes *recent_writes(const struct opened *o);
 /* Return the requests that are under way, oldest first. The list is also the key of their waits. */
 struct list *page_ios(const struct opened *o);
+/* Set pio->waits, and wake those who wait for a load only while it does not wait itself. */
+void page_io_set_waiting(const struct opened *o, struct page_io *pio, bool waits);
 /* Wait for the earlier requests that must come first. They may change the data of a writeback. */
 int page_io_begin(struct node *n, struct page_io *pio);
 /* Record which direct writes the data of a load contains. */

@@ -130,6 +130,8 @@ int size_check_seek(struct handle *h, struct file_state *state);
 /* Check a read of pages that began at asked_ns and has ended early. EAGAIN: repeat it. EINTR: fail
  * it. */
 int size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns);
+/* A read-ahead fails before it has read. The kernel's next attempt may have to lower the size. */
+void size_note_refused(const struct handle *h, const struct page_io *load);
 /* Lower the kernel's size if a read ends beyond the file. Call before the answer to any other read
  * of pages. */
 void size_check_full_read(struct node *n, struct page_io *load);
@@ -310,6 +312,8 @@ int pages_drop_loaded(struct node *n, struct deleg_range range);
 void size_follow(struct node *n, bool in_load);
 /* The same for an extension right after a truncation of this node. */
 void size_follow_cut(struct node *n, uint64_t size);
+/* Both wait for a raise. Call this when one ends, or a request begins that may hold it up. */
+void growth_waiters_wake_locked(const struct opened *o);
 
 /* --- exclusive.c --- */
 

@@ -271,6 +271,7 @@ raise_locked(struct node *n, uint64_t size)
 		eof_hole_note_locked(n, from, size);
 	s->most = MAX(s->most, size);
 	job_wake(&z->raise_nr);
+	growth_waiters_wake_locked(o);
 	if (rc == 0 && (o->cached_nr > 0 || n->paged)) {
 		node_unlock(n);
 		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
@@ -335,6 +336,7 @@ size_set_begin_locked(struct node *n)
 {
 	n->opened->handle_nr++;
 	sizing_of(n->opened)->setter_nr++;
+	growth_waiters_wake_locked(n->opened);
 	n->refs++;
 	return n;
 }
@@ -381,6 +383,7 @@ size_set_begin(struct node *n)
 		node_reopen_locked(n);
 		none_await_locked(&n->lock, &sizing_of(o)->awaiting_nr);
 		sizing_of(o)->setter_nr++;
+		growth_waiters_wake_locked(o);
 		none_await_locked(&n->lock, &sizing_of(o)->raise_nr);
 		while (has_running_raise_locked(n->vol->d, o) && !serve_ending(n->vol->d))
 			none_await_locked(&n->lock, &sizing_of(o)->raise_nr);
@@ -803,8 +806,10 @@ size_check_full_read(struct node *n, struct page_io *load)
 {
 	node_lock(n);
 	if (n->size.unchecked && n->size.most != SIZE_UNKNOWN &&
-	    load->off + load->size > n->size.newest)
+	    load->off + load->size > n->size.newest) {
+		job_wake(page_ios(n->opened)); /* the load waits */
 		size_lower_for_load_locked(n, load, n->size.newest, dfuse_now_ns());
+	}
 	node_unlock(n);
 }
 
@@ -841,6 +846,18 @@ largest_size_locked(const struct node *n)
 	return MAX(n->size.most, sizing_of(n->opened)->unproven_size);
 }
 
+void
+size_note_refused(const struct handle *h, const struct page_io *load)
+{
+	struct node *n = h->node;
+
+	node_lock(n);
+	if (is_unchecked(h) && n->size.most != SIZE_UNKNOWN &&
+	    n->size.newest < MIN(largest_size_locked(n), load->off + load->size))
+		refusal_note_locked(n->opened, load, false);
+	node_unlock(n);
+}
+
 int
 size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
@@ -853,6 +870,7 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 	bool is_blind;
 	int rc;
 
+	job_wake(page_ios(o)); /* the load may wait */
 	node_lock(n);
 	wrote_ns = recent_writes(o)->wrote_ns;
 	is_blind = n->vol->d->device == 0 && end < largest_size_locked(n);

@@ -18,7 +18,6 @@ enum {
 	/* A writer that has read only a little gives it up after so many extensions by others. */
 	FEW_TOLD_NR = 2,
 	FEW_BYTES = 4 << 20,
-	GROWTH_POLL_NS = 200000,
 	GROWTH_BESIDE_MS = 5, /* the wait for a size that a call of this node may hold up */
 };
 
@@ -264,16 +263,24 @@ growth_await_locked(struct node *n, uint64_t size, bool in_load)
 				       exclusive_is_taking_locked(o) ||
 				       (in_load && last_page_is_loading_locked(o, size));
 		const uint64_t wait_ns = is_beside ? GROWTH_BESIDE_MS * MS_NS : SECOND_NS;
+		const uint64_t waited_ns = dfuse_now_ns() - began_ns;
 		int rc;
 
-		if (dfuse_now_ns() >= began_ns + wait_ns)
+		if (waited_ns >= wait_ns)
 			return;
 		node_unlock(n);
-		rc = job_wait(&told->growing, GROWTH_POLL_NS);
+		rc = job_await_within(&told->growing, wait_ns - waited_ns);
 		node_lock(n);
 		if (rc != 0)
 			return;
 	}
+}
+
+void
+growth_waiters_wake_locked(const struct opened *o)
+{
+	if (told_of(o)->growing)
+		job_wake(&told_of(o)->growing);
 }
 
 void

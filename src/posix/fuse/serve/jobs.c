@@ -5,8 +5,6 @@
 #include "posix/fuse/serve/worker.h"
 #include "posix/fuse/takeover/takeover.h"
 
-enum { ARRIVAL_NS = 200000 }; /* between two looks at what another thread is reading */
-
 struct server *
 server_create(struct dfuse *d, uint32_t worker_nr)
 {
@@ -190,10 +188,22 @@ arrivals_await(struct dfuse *d)
 	struct server *s = d->server;
 	int rc = 0;
 
+	s->arrival_waiter_nr++;
 	for (struct worker *w = s->workers; w < s->workers + s->worker_nr; w++)
 		while (rc == 0 && s->arriving_nr > 0 && has_arrival_before(w, job_self()))
-			rc = job_wait(s, ARRIVAL_NS);
+			rc = job_await(&s->arrival_waiter_nr);
+	s->arrival_waiter_nr--;
 	return rc;
+}
+
+void
+arrival_end(struct worker *w)
+{
+	struct server *s = w->d->server;
+
+	s->arriving_nr--;
+	if (s->arrival_waiter_nr > 0)
+		waiters_wake(w, &s->arrival_waiter_nr);
 }
 
 void
@@ -204,7 +214,7 @@ writeback_arrived(void)
 	if (job->arriving_id == 0)
 		return;
 	job->arriving_id = 0;
-	job->worker->d->server->arriving_nr--;
+	arrival_end(job->worker);
 }
 
 bool

@@ -20,6 +20,8 @@ int job_wait(const void *key, uint64_t ns);
 /* Wait for something that a job will end with job_wake(), and miss no such call. It can return
  * early, so the caller has to look again and repeat. */
 int job_await(const void *key);
+/* The same for at most ns. */
+int job_await_within(const void *key, uint64_t ns);
 void job_wake(const void *key);
 /* The same for a thread that runs no jobs: it passes job_worker() of the waiting job, which waits
  * for that key. */

@@ -153,7 +153,7 @@ device_poll(void *arg)
 	else if (in != NULL)
 		request_start(w, in, buffer);
 	w->receiving = false;
-	s->arriving_nr--;
+	arrival_end(w);
 	if (in != NULL) {
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
 			backlog_met(w, s->worker_nr);

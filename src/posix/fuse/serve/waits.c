@@ -69,16 +69,22 @@ job_wait(const void *key, uint64_t ns)
 	return queue_wait(key, ns, NULL);
 }
 
-/* The limit lets callers see the end of the mount, and their own deadlines. */
 int
-job_await(const void *key)
+job_await_within(const void *key, uint64_t ns)
 {
 	struct job *job = job_self();
-	const int rc = job->awaited_key == key ? queue_wait(key, SECOND_NS, &job->wake_nr) : 0;
+	const int rc = job->awaited_key == key ? queue_wait(key, ns, &job->wake_nr) : 0;
 
 	job->awaited_key = key;
 	job->wake_nr = queue_of(key)->wake_nr;
 	return rc;
+}
+
+/* The limit lets callers see the end of the mount, and their own deadlines. */
+int
+job_await(const void *key)
+{
+	return job_await_within(key, SECOND_NS);
 }
 
 void
@@ -95,7 +101,7 @@ worker_wake(struct worker *w, const void *key)
 }
 
 void
-job_wake(const void *key)
+waiters_wake(const struct worker *own, const void *key)
 {
 	struct queue *q = queue_of(key);
 	struct list *pos;
@@ -109,10 +115,16 @@ job_wake(const void *key)
 
 		if (waiter->key != key)
 			continue;
-		if (waiter->job->worker == job_self()->worker)
+		if (waiter->job->worker == own)
 			dc_job_wake(waiter->job->dc);
 		else if (!atomic_exchange(&waiter->is_due, true))
 			worker_kick(waiter->job->worker);
 	}
 	pthread_mutex_unlock(&q->lock);
+}
+
+void
+job_wake(const void *key)
+{
+	waiters_wake(job_self()->worker, key);
 }

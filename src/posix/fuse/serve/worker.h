@@ -85,6 +85,7 @@ struct server {
 	_Atomic int error;
 	_Atomic uint32_t
 	    arriving_nr; /* requests that are being read, and writebacks and parts without a turn */
+	_Atomic uint32_t arrival_waiter_nr; /* jobs in arrivals_await() */
 	uint32_t worker_nr, interface_nr;
 	uint64_t began_ns;
 	struct worker workers[];
@@ -108,6 +109,10 @@ bool is_write_part(const struct dfuse *d, const struct fuse_in_header *in);
 
 /* --- waits.c --- */
 
+/* job_wake() for any code on the thread of that worker. */
+void waiters_wake(const struct worker *own, const void *key);
+/* A request no longer counts in arriving_nr. Call it on the thread of that worker. */
+void arrival_end(struct worker *w);
 /* On the worker's thread: wake its jobs that wait for the key, or with NULL all. It also wakes
  * those that other threads have woken. */
 void worker_wake(struct worker *w, const void *key);

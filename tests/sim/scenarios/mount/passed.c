@@ -253,6 +253,20 @@ load_gives_writer_time(const struct kernel_conf *conf)
 	CHECK(load.result == -EFAULT);
 }
 
+/* The read-ahead fails for the exclusive page, so the kernel has only one more attempt. */
+static void
+lock_holder_loads_exclusive_last_page(const struct kernel_conf *conf)
+{
+	struct file *f = paged(O_RDONLY);
+
+	peer_map();
+	other_truncate(CUT);
+	peer_make_exclusive(CUT_IDX);
+	task_sleep(200 * MS);
+	lock_run(f);
+	CHECK(mapped_load(f, CUT - 1) == FILL && kernel_size() == CUT);
+}
+
 const struct scene passed_scenes[] = {
     SCENE(first_answer_lowers_size, .fits = is_passed),
     SCENE(read_waits_for_first_answer, .fits = is_passed),
@@ -266,5 +280,6 @@ const struct scene passed_scenes[] = {
     SCENE(load_beside_truncation_fails, .fits = is_passed),
     SCENE(answer_proves_no_size, .fits = is_passed),
     SCENE(load_gives_writer_time, .fits = is_passed),
+    SCENE(lock_holder_loads_exclusive_last_page, .fits = is_passed),
     {},
 };

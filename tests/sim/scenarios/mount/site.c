@@ -27,6 +27,7 @@ struct other_call {
 		TAKES,
 		MAPS,
 		TELLS,
+		STORES,
 		LIMITS
 	} kind;
 	daos_off_t off;
@@ -123,7 +124,8 @@ call_run(void *arg)
 		      dfs_watch_begin(file, &site.peer_watch, true));
 		break;
 	case TELLS:
-		OK(dfs_obj_tell(file, PAGES_WRITTEN,
+	case STORES:
+		OK(dfs_obj_tell(file, c->kind == STORES ? PAGES_STORED : PAGES_WRITTEN,
 				(struct deleg_range){c->off, c->off + c->iov.iov_len}));
 		break;
 	case LIMITS:
@@ -211,6 +213,13 @@ peer_write(off_t off, const void *data, size_t len)
 {
 	peer_write_untold(off, data, len);
 	other_call(&(struct other_call){TELLS, off, {.iov_len = len}, .is_peers = true});
+}
+
+void
+peer_make_exclusive(uint32_t idx)
+{
+	other_call(&(struct other_call){
+	    STORES, (daos_off_t)idx * PAGE_BYTES, {.iov_len = PAGE_BYTES}, .is_peers = true});
 }
 
 uint64_t

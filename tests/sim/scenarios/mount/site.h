@@ -58,6 +58,8 @@ void peer_write_untold(off_t off, const void *data, size_t len);
 /* Get the page delegation. While the peer stalls, it follows no change, which holds up writers. */
 void peer_map(void);
 void peer_stall(bool stalls);
+/* As a mount does when it has written the page back. */
+void peer_make_exclusive(uint32_t idx);
 /* The highest end of a change that it has been told of. */
 uint64_t peer_heard_end(void);
 
