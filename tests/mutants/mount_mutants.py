@@ -25,7 +25,7 @@ ROWS = [
     ("a node names no ranges", TOLD, "job_start(narrow, n) == 0", "false", "other_ranges_are_not_told"),
     ("a load does not name its range", IO, "rc = interest_load(n, &pio) ?:", "rc =", "new_range_is_followed"),
     ("a named size outlasts a truncation", TOLD, "in->least_size = MIN(in->least_size, size);", "", "extension_follows_truncation"),
-    ("a take leaves no time to use the page", EXCLUSIVE, "return is_used && now_ns", "return false && now_ns", "taken_page_gets_used_first"),
+    ("a take leaves no time to use the page", EXCLUSIVE, "return until_ns > now_ns ?", "return false ?", "taken_page_gets_used_first"),
     ("a take leaves the page", EXCLUSIVE, "if (pages_store_and_drop(n, range) != 0)", "if (false)", "take_finds_store"),
     ("an idle node keeps its pages", TOLD, "if (told_nr < IDLE_TOLD_NR)", "if (true)", "idle_node_gives_up"),
     ("an idle node drops pages that were stored into", TOLD, "mapping_write_back(n) == 0 && recent_writes(o)->written_back_ns == 0 &&", "mapping_write_back(n) == 0 &&", "storing_node_keeps_pages"),
