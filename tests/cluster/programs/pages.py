@@ -663,12 +663,12 @@ def unchanged_pages_stay():
         assert ctypes.string_at(library := mapped(here / "library", len(image)), len(image)) == image
         subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", "stop"], check=True)
         give_up_at = time.monotonic() + 20
-        while kept := [name for name, address in addresses.items() if is_resident(address, 1)]:
+        while kept := [name for name in ("large", "small") if is_resident(addresses[name], 1)]:
             assert time.monotonic() < give_up_at, kept
             time.sleep(0.1)
         subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", "start"], check=True)
         time.sleep(12)
-        assert is_resident(library, len(image))
+        assert is_resident(library, len(image)) and is_resident(addresses["writable"], kinds["writable"][0])
         for name, (size, _) in kinds.items():
             assert os.read(opened(here / name, os.O_RDONLY), 1) == b"a"
             assert ctypes.string_at(addresses[name], size) == b"a" * size

@@ -322,7 +322,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	struct stat st = {0};
 	int rc = 0;
 
-	if (h == NULL && (size_lower_answer(req, n) || flush_getattr(req, n)))
+	if (h == NULL && size_lower_answer(req, n))
 		return;
 	if (h != NULL)
 		h->in_read = !h->direct;
@@ -376,8 +376,6 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		file_getattr(req, n, fi != NULL ? handle_of(fi) : NULL);
 		return;
 	}
-	if (ino == FUSE_ROOT_ID && flush_getattr(req, n))
-		return;
 	moved_await(dfuse_of(req));
 	if (ino == FUSE_ROOT_ID)
 		dfuse_of(req)->root_known = true;

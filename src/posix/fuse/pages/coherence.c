@@ -70,7 +70,8 @@ struct coherence {
 	_Atomic enum coherence_state state; /* only state_move() changes it */
 	struct list of_unchecked, of_writable;
 	_Atomic uint32_t doubt_nr;
-	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
+	_Atomic uint64_t ended_nr; /* watches that libdfs has ended */
+	uint64_t check_ns;         /* when the next check is due; UINT64_MAX: a job is at it */
 	uint64_t lapse_ns; /* when the lease of its last watch ends; 0: that is dealt with */
 	_Atomic uint32_t futile_nr;
 	/* Under the node's lock: */
@@ -686,6 +687,7 @@ mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 	struct coherence *m = container_of(watch, struct coherence, watch);
 	struct mappings *all;
 
+	m->ended_nr++;
 	ending_start(m, (struct ending){.node = m->node,
 					.until_ns = is_covered(m) ? watch->until_ns : 0,
 					.is_entry_changing = watch->is_entry_changing,
@@ -694,6 +696,17 @@ mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 	if (m->state == UNCHECKED && m->filled && m->lapse_ns == 0)
 		m->lapse_ns = watch->lease_ns;
 	mappings_unlock(all);
+}
+
+uint64_t
+mapping_tenure_locked(const struct node *n)
+{
+	const struct coherence *m = coherence_of(n->opened);
+
+	if (daos_obj_id_is_nil(m->watch.by) || m->watch.kind != WATCHES_PAGES ||
+	    !dfs_watch_is_current(n->obj, &m->watch))
+		return 0;
+	return m->ended_nr + 1;
 }
 
 void

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "client/lib/delegation.h"
-#include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/serve/serve.h"
 
@@ -32,7 +31,7 @@ struct flushes {
 	uint32_t nr;    /* for which a thread of dfuse may open the file */
 	int fd;         /* that the thread has kept, or -1 */
 	int page_error; /* of the last mapped page that could not be written */
-	uint32_t page_error_nr;
+	_Atomic uint32_t page_error_nr;
 };
 
 static void
@@ -228,35 +227,18 @@ mappings_flush(struct dfuse *d, const struct node *except)
 	return set_flush(d, set, true);
 }
 
-static _Atomic uint32_t write_back_nr; /* calls of the next function */
-
+/* The flush takes the error of a page from the kernel, which then does not give it to close(). */
 int
 mapping_write_back(struct node *n)
 {
+	const uint32_t error_nr = flushes_of(n->opened)->page_error_nr;
 	struct node_set set = {0};
 	int rc;
 
 	node_set_add(&set, n);
-	write_back_nr++;
 	rc = set_flush(n->vol->d, set, false);
-	write_back_nr--;
+	if (flushes_of(n->opened)->page_error_nr != error_nr)
+		writeback_note_unreported(n);
 	writebacks_await(n->vol->d);
 	return rc;
-}
-
-/* The servers may be away, and a new time would make the kernel drop all pages. It ignores the
- * answer after a notification, and checks the permissions that it has. */
-bool
-flush_getattr(fuse_req_t req, struct node *n)
-{
-	struct stat st;
-
-	if (write_back_nr == 0 || !request_is_own())
-		return false;
-	node_stat_known(n, &st);
-	if (S_ISREG(st.st_mode))
-		st.st_size = (off_t)n->size.newest;
-	node_attrs_drop(n);
-	fuse_reply_attr(req, &st, 0);
-	return true;
 }

@@ -174,8 +174,6 @@ page_io_begin(struct node *n, struct page_io *pio)
 		rc = reload_note_locked(n, pio);
 	pio->is_reloaded = pio->kind == PAGE_IO_CACHED && may_be_reloaded_locked(o, pio);
 	if (pio->kind == PAGE_IO_WRITEBACK) {
-		lapse_note_writeback_locked(o,
-					    (struct deleg_range){pio->off, pio->off + pio->size});
 		traffic->recent.written_back_ns = dfuse_now_ns();
 		d->mapping_ns = traffic->recent.written_back_ns;
 		mapping_written_locked(n, pio->off, pio->size);

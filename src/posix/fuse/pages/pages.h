@@ -262,6 +262,8 @@ int writeback_store(struct handle *h, const char *data, size_t size, size_t len,
 /* Return EIO if that has happened since the last call of either function. */
 int conflict_report(struct handle *h);
 void conflicts_forget_locked(struct handle *h);
+/* Let conflict_report() also tell of a failed writeback whose error no program has got. */
+void writeback_note_unreported(struct node *n);
 
 /* --- tell.c --- */
 
@@ -290,6 +292,8 @@ struct followed_write {
 	struct list link;
 	struct deleg_range range;
 	bool is_exact; /* a program has written every byte */
+	/* The writer waits only while mapping_tenure_locked() still has this value. */
+	uint64_t tenure;
 	/* The node has read and stored nothing of the file that is newer than this. */
 	uint64_t seen_epoch;
 };
@@ -349,8 +353,6 @@ bool pages_compare(struct node *n, bool for_lock, bool is_watched);
 
 /* --- lapse.c --- */
 
-/* Call before written_back_ns is set. */
-void lapse_note_writeback_locked(struct opened *o, struct deleg_range range);
 void lapse_note_load(struct node *n, off_t off, const char *data, size_t len);
 /* A job: drop the clean pages of a node whose lease has run out. It takes a reference. */
 void lapse_run(void *node);
@@ -364,6 +366,9 @@ bool mapping_has_pages(const struct opened *o);
 bool mapping_is_writable(const struct opened *o);
 /* Has a watch seen every change since the pages were right? */
 bool mapping_is_covered(const struct opened *o);
+/* Return a number for the file's page delegation, or 0 if the node has none or its lease has ended.
+ * The number differs after any break. */
+uint64_t mapping_tenure_locked(const struct node *n);
 /* May a check without a lock drop all pages? */
 bool mapping_may_drop(const struct opened *o);
 struct dfs_watch *mapping_watch(const struct opened *o);
@@ -414,8 +419,6 @@ int mappings_flush(struct dfuse *d, const struct node *except);
 /* Only let dfuse see the dirty pages of an open file, and drop none. ENOENT: it cannot reach the
  * file. */
 int mapping_write_back(struct node *n);
-/* Answer a request for attributes if that has caused it. */
-bool flush_getattr(fuse_req_t req, struct node *n);
 /* Record that a writeback has failed. */
 void flush_note_error(struct node *n, int rc, bool fails_unlock);
 /* Call before the answer to a close() of the handle, and before its end. */

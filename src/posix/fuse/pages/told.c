@@ -395,7 +395,8 @@ change_follow(struct node *n, struct followed_write write, enum pages_event even
 	list_init(&write.link);
 	node_lock(n);
 	write.seen_epoch = told_of(n->opened)->seen_epoch;
-	if (event == PAGES_WRITTEN)
+	write.tenure = mapping_tenure_locked(n);
+	if (event == PAGES_WRITTEN && write.tenure != 0)
 		list_push_back(&told_of(n->opened)->followed, &write.link);
 	node_unlock(n);
 	if (range.end == UINT64_MAX)

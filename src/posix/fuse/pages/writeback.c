@@ -26,12 +26,15 @@ struct writeback {
 	size_t size;  /* that the kernel has sent */
 	size_t bytes; /* of whole pages, as the following are */
 	char *pages, *originals, *stored;
+	/* Of the page delegation after the kernel has sent the pages. Only the followed writes of
+	 * this tenure had not returned by then. */
+	uint64_t tenure;
 	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
 };
 
 /* Under the node's lock. */
 struct conflicts {
-	uint32_t nr; /* writebacks that have failed for a write of another node */
+	uint32_t nr; /* writebacks that have failed for a write of another node, or unreported */
 };
 
 struct mechanism writeback_mechanism = {.bytes = sizeof(struct conflicts)};
@@ -279,11 +282,12 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 
 	node_lock(n);
 	list_for_each (pos, followed_writes_locked(n->opened)) {
-		const struct deleg_range range =
-		    list_entry(pos, const struct followed_write, link)->range;
+		const struct followed_write *write =
+		    list_entry(pos, const struct followed_write, link);
+		const struct deleg_range range = write->range;
 
-		if (range.off < w->off + skip || range.end > w->off + skip + getpagesize() ||
-		    n->opened->bypass.library_nr > 0)
+		if (write->tenure != w->tenure || range.off < w->off + skip ||
+		    range.end > w->off + skip + getpagesize() || n->opened->bypass.library_nr > 0)
 			continue;
 		for (size_t i = skip; i < end; i++)
 			if (range.off <= w->off + i && w->off + i < range.end &&
@@ -308,7 +312,8 @@ exact_write_get(const struct writeback *w, size_t len, uint32_t idx,
 		const struct followed_write *write =
 		    list_entry(pos, const struct followed_write, link);
 
-		if (!write->is_exact || !deleg_ranges_meet(write->range, own) || idx-- != 0)
+		if (write->tenure != w->tenure || !write->is_exact ||
+		    !deleg_ranges_meet(write->range, own) || idx-- != 0)
 			continue;
 		ret_write->range = (struct deleg_range){MAX(write->range.off, own.off),
 							MIN(write->range.end, own.end)};
@@ -420,6 +425,9 @@ differences_store(struct handle *h, const char *data, size_t size, size_t len, o
 	bool *known = calloc(w.bytes / getpagesize(), sizeof(*known));
 	int rc = ENOMEM;
 
+	node_lock(h->node);
+	w.tenure = mapping_tenure_locked(h->node);
+	node_unlock(h->node);
 	w.pages = calloc(2, w.bytes);
 	if (w.pages != NULL && known != NULL) {
 		w.originals = w.pages + w.bytes;
@@ -460,6 +468,14 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	if (rc == EAGAIN)
 		return differences_store(h, data, size, len, off);
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
+}
+
+void
+writeback_note_unreported(struct node *n)
+{
+	node_lock(n);
+	conflicts_of(n->opened)->nr++;
+	node_unlock(n);
 }
 
 void

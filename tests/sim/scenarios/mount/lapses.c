@@ -14,13 +14,6 @@ cut_for(uint64_t ns)
 	task_sleep(ns);
 }
 
-/* Returns whether dfuse can find out which pages are dirty. */
-static bool
-flushes(const struct kernel_conf *conf)
-{
-	return conf->sight != PASSED;
-}
-
 static void
 lapse_check(int flags)
 {
@@ -51,13 +44,6 @@ lapse_drops_small_file(const struct kernel_conf *conf)
 	lapse_check(O_RDONLY);
 }
 
-static void
-lapse_drops_writable_pages(const struct kernel_conf *conf)
-{
-	if (flushes(conf))
-		lapse_check(O_RDWR);
-}
-
 /* The page is clean again, but the transfer has not ended. */
 static void
 lapse_keeps_pinned_page(const struct kernel_conf *conf)
@@ -68,19 +54,19 @@ lapse_keeps_pinned_page(const struct kernel_conf *conf)
 	CHECK(mapped_load(f, 0) == FILL && mapped_load(f, 20 * PAGE) == FILL && sys_msync(f) == 0);
 	cut_for(LEASE_NS);
 	CHECK(page_is_cached(10));
-	CHECK(page_is_cached(0) == !flushes(conf) && page_is_cached(20) == !flushes(conf));
 	pinned[5] = 't';
 	CHECK(mapped_load(f, 10 * PAGE + 5) == 't');
 }
 
+/* The outage is longer than any writeback could wait. */
 static void
 lapse_keeps_dirty_page(const struct kernel_conf *conf)
 {
 	struct file *f = mapped(O_RDWR);
 
 	CHECK(mapped_store(f, 5, 's') == 0);
-	cut_for(3 * LEASE_NS);
-	CHECK(page_is_cached(0) && mapped_load(f, 5) == 's');
+	cut_for(25 * LEASE_NS);
+	CHECK(page_is_cached(0) && mapped_load(f, 5) == 's' && !page_is_being_written(0));
 	mounter_cut(false);
 	CHECK(sys_msync(f) == 0 && other_byte(5) == 's');
 }
@@ -147,9 +133,31 @@ short_stall_keeps_pages(const struct kernel_conf *conf)
 	}
 }
 
+/* The node has begun to follow the write, but the writer waits only until the lease ends. */
+static void
+store_follows_write_that_has_returned(const struct kernel_conf *conf)
+{
+	struct io write = {.off = 10, .data = "w", .len = 1};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	other_begin_writing();
+	CHECK(mapped_load(f, 0) == FILL);
+	own_task_trap(AT_NOTIFICATION);
+	writer = task_start(other_write_run, &write);
+	dropper = own_task_await();
+	mounter_cut(true);
+	task_join(writer);
+	CHECK(mapped_store(f, 10, 's') == 0);
+	mounter_cut(false);
+	task_release(dropper);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 's');
+}
+
 const struct scene lapse_scenes[] = {SCENE(lapse_drops_pages),
 				     SMALL_SCENE(lapse_drops_small_file),
-				     SCENE(lapse_drops_writable_pages),
+				     SCENE(store_follows_write_that_has_returned),
 				     SCENE(lapse_keeps_pinned_page),
 				     SCENE(lapse_keeps_dirty_page),
 				     SCENE(lapse_keeps_running_program),
