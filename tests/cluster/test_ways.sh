@@ -16,7 +16,7 @@ interfaces_take_few_requests() {
 	python3 - <<-'END'
 		import json, sys
 		requests, missed = {row["name"]: row["requests"] for row in json.load(open("rows.json"))}, False
-		limits = {"libdfs: create": (2, 4.6), "libdfs: read": (2, 3), "libdfs: rename": (3, 3), "libdfs: remove": (1, 4),
+		limits = {"libdfs: create": (2, 4.6), "libdfs: read": (2, 3), "libdfs: rename": (3, 3), "libdfs: remove": (1, 3),
 		          "mount: create": (2.4, 4.6), "mount: read": (1.4, 3.2), "mount: rename": (2.5, 2.3), "mount: remove": (1.5, 2.3),
 		          "fsspec: create": (6, 5), "fsspec: read": (5, 5), "fsspec: append": (7, 13.3), "fsspec: list": (0, 1),
 		          "fsspec: rename": (8, 5), "fsspec: remove": (5, 5),

@@ -337,7 +337,8 @@ def lazy():
 
     calls = [os.dup, child_writes, lambda fd: mmap.mmap(fd, 0), lambda fd: fcntl.flock(fd, fcntl.LOCK_UN), lambda fd: os.fchmod(fd, 0o600),
              lambda fd: os.pwrite(fd, b"far", 1 << 20), lambda _: os.unlink(path), lambda fd: ctypes.CDLL(None).fdopen(fd, b"r"),
-             lambda fd: ctypes.CDLL(None).dprintf(fd, b""), lambda fd: os.readlink(f"/proc/self/fd/{fd}"), lambda fd: os.stat(f"/dev/fd/{fd}")]
+             lambda fd: ctypes.CDLL(None).dprintf(fd, b""), lambda fd: os.readlink(f"/proc/self/fd/{fd}"),
+             lambda fd: os.stat(f"/dev/fd/{fd}")]
     for i, call in enumerate(calls):
         path = f"{HERE}/{i}"
         fd = os.open(path, os.O_CREAT | os.O_RDWR, 0o644)

@@ -7,7 +7,7 @@ full_tests calls_share_little
 
 setup() { :; } # the benchmark starts its own system
 
-# - The kernel has just cached the names that the library removes, so each takes an unlink, and at most a lookup and a forget.
+# - A name that the kernel has cached takes an unlink, and at most a lookup and a forget.
 # - The floor of the holds only shows that the meter works: no lock of write-behind is taken by every call.
 # - Creates with "all" may end without any round trip. A counter that does not work would fail the rows with an upper limit.
 counts_hold() {

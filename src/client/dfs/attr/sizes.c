@@ -11,6 +11,7 @@
 
 constexpr uint32_t PROBES_AT_ONCE = 32;
 constexpr uint32_t AHEAD_NR = 128;
+constexpr uint32_t BATCH_MIN = 8; /* fewer share few targets, and may all be too long */
 
 struct measuring {
 	uint32_t nr, next;
@@ -110,7 +111,7 @@ files_measure(struct dfs_inode *dir, const struct dirent *dirs, const struct dfs
 		(void)together(min(s->nr, PROBES_AT_ONCE), probes_run, s);
 	files_choose(s, oids);
 	asked_ns = mono_ns();
-	if (s->nr > 1)
+	if (s->nr >= BATCH_MIN)
 		dc_array_multi_size(dfs->coh, oids, s->nr, sizes);
 	for (uint32_t i = 0; i < s->nr; i++) {
 		if (size_note(&s->v[i], sizes[i], asked_ns))
