@@ -9,9 +9,9 @@ nothing: a bug may have made it hang, or the machine is slow. The others go on; 
 (A hang that the test itself finds is a failure like any other.) Prints "ok NAME (N s)" for each bug that was caught,
 "skip NAME" for a known survivor (survivors.txt) and "fail NAME" for any other, and at the end "planted: CAUGHT/TOTAL" with the
 processor time of all tests and of all building. Exit status 1 if one failed, or a row does not fit the source.
---check: only whether all rows fit. --sim: the rows of sim_mutants.py and mount_mutants.py, above the store; each is tried by the simulator's tests
-that it names, and by no others. --all: both. --harmless: the same with nothing changed and the first test of each row;
-then no test may fail.
+--check: only whether all rows fit. --sim: the rows of sim_mutants.py and mount_mutants.py, above the store; each is tried by the
+simulator's tests that it names, and by no others. --all: both. --harmless: the same with nothing changed and the first test
+of each row; then no test may fail.
 """
 import argparse
 import concurrent.futures
@@ -25,7 +25,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 
 here = os.path.dirname(os.path.abspath(__file__))
 top = os.path.dirname(os.path.dirname(here))

@@ -289,7 +289,8 @@ sim_dfuse_lib = static_library('sim_dfuse', dfuse_cold_files, dfuse_warm_files, 
 test_sim_pages = executable('test_sim_pages', 'scenarios/mount/test_pages.c', 'scenarios/mount/site.c', 'scenarios/mount/steps.c',
   'scenarios/mount/calls.c', 'scenarios/mount/lapses.c', 'scenarios/mount/mappings.c', 'scenarios/mount/passed.c', 'scenarios/mount/shrinking.c', 'scenarios/mount/writebacks.c',
   link_with: [sim_dfuse_lib, sim_dfs_lib], dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep, fuse3_dep])
-test('sim_pages', test_sim_pages, env: [unperturbed, 'SIM_RUNS=12'], suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_pages', test_sim_pages, env: [unperturbed, 'SIM_FIRST=5', 'SIM_RUNS=4'], suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_pages_all_kernels', test_sim_pages, env: [unperturbed, 'SIM_FIRST=9', 'SIM_RUNS=20'], suite: ['sim', 'full'], timeout: 600)
 test('sim_pages_many', test_sim_pages, args: ['search_shared_pages', 'search_sizes'], env: long_run + {'SIM_RUNS': '1200'},
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',

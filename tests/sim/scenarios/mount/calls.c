@@ -28,7 +28,7 @@ appends_are_not_mixed(const struct kernel_conf *conf)
 	struct task *appender = first_part_send(pwrite_run, &append, O_APPEND);
 	const struct task *rival = task_start(other_append_run, &other);
 
-	task_sleep(50 * MS);
+	task_sleep(400 * MS); /* the rival may first recall the file */
 	task_finish(appender, appender);
 	CHECK(task_ends_within(rival, (conf->sight == PASSED ? 1500 : 300) * MS));
 	CHECK(append.result == TWO_PARTS && other.result == ARRAY_BYTES + TWO_PARTS);
@@ -115,6 +115,19 @@ truncation_ends_write(const struct kernel_conf *conf)
 	CHECK(write.result == MIB && other_size() == 100);
 }
 
+/* The cache ends a part at a page that it does not have. */
+static void
+truncation_ends_small_write(const struct kernel_conf *conf)
+{
+	struct io write = {sys_open(O_RDWR), 100, filled, PAGE};
+	struct task *writer = task_start_held(pwrite_run, &write, AT_WRITE_COPIED);
+
+	task_advance(writer, AT_WRITE_COPIED);
+	other_truncate(5);
+	task_finish(writer, writer);
+	CHECK(write.result == (caches_writes(conf) ? PAGE - 100 : PAGE) && other_size() == 5);
+}
+
 static void
 write_outlasts_harmless_truncation(const struct kernel_conf *conf)
 {
@@ -172,6 +185,30 @@ positioned_part_stores_no_more(const struct kernel_conf *conf)
 }
 
 static void
+part_beside_pages_stores_no_more(const struct kernel_conf *conf)
+{
+	struct io write = {.off = ARRAY_BYTES, .len = TWO_PARTS};
+	struct task *writer;
+
+	CHECK(mapped_load(mapped(O_RDONLY), 0) == FILL);
+	writer = first_part_send(pwrite_run, &write, 0);
+	CHECK(other_size() == ARRAY_BYTES + MIB);
+	task_finish(writer, writer);
+}
+
+static void
+overwriting_part_stores_no_more(const struct kernel_conf *conf)
+{
+	struct io write = {.off = ARRAY_BYTES, .len = TWO_PARTS};
+	struct task *writer;
+
+	other_write(3 * MIB, "o", 1);
+	writer = first_part_send(pwrite_run, &write, 0);
+	CHECK(other_byte(ARRAY_BYTES + MIB) == 0);
+	task_finish(writer, writer);
+}
+
+static void
 truncated_chunk_is_stored_again(const struct kernel_conf *conf)
 {
 	struct io write = {.off = ARRAY_BYTES, .len = UNALIGNED_BYTES};
@@ -201,10 +238,13 @@ const struct scene call_scenes[] = {
     SCENE(load_outlasts_truncation, .fits = reaches_its_mount),
     SCENE(failed_write_removes_nothing),
     SCENE(truncation_ends_write),
+    SMALL_SCENE(truncation_ends_small_write),
     SCENE(write_outlasts_harmless_truncation),
     SCENE(new_write_follows_truncation),
     SCENE(part_stores_its_chunk_once, .fits = traces_callers),
     SCENE(positioned_part_stores_no_more, .fits = traces_callers),
+    SCENE(part_beside_pages_stores_no_more, .fits = traces_callers),
+    SCENE(overwriting_part_stores_no_more, .fits = traces_callers),
     SCENE(truncated_chunk_is_stored_again, .fits = traces_callers),
     SCENE(short_write_counts_its_chunk, .fits = traces_callers),
     {},

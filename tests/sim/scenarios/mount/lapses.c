@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "lists.h"
 #include "steps.h"
 
 enum { EXECUTES = 040 };

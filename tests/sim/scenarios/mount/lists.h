@@ -4,7 +4,7 @@
 
 #include "site.h"
 
-extern const struct scene mapping_scenes[], shrinking_scenes[], passed_scenes[], writeback_scenes[],
-    call_scenes[];
+extern const struct scene mapping_scenes[], lapse_scenes[], shrinking_scenes[], passed_scenes[],
+    writeback_scenes[], call_scenes[];
 
 #endif

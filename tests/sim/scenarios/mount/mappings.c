@@ -8,6 +8,143 @@
 #include "lists.h"
 #include "steps.h"
 
+/* --- changes of other nodes --- */
+
+static void
+write_drops_its_range(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	for (char byte = 'b'; byte != 'e'; byte++) {
+		CHECK(mapped_load(f, 0) == FILL && mapped_load(f, 20 * PAGE) > 0);
+		other_write(20 * PAGE, &byte, 1);
+		CHECK(page_is_cached(0) && mapped_load(f, 20 * PAGE) == byte);
+	}
+}
+
+static void
+small_file_follows(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	for (char byte = 'b'; byte != 'e'; byte++) {
+		CHECK(mapped_load(f, 7) > 0);
+		other_write(7, &byte, 1);
+		CHECK(mapped_load(f, 7) == byte);
+	}
+}
+
+/* The last page ends in zeros, where the other node writes. */
+static void
+extension_reaches_mapping(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	CHECK(mapped_load(f, 0) == FILL && mapped_load(f, ARRAY_BYTES - 1) == FILL);
+	for (off_t size = ARRAY_BYTES; size < ARRAY_BYTES + 4 * PAGE; size += 3000) {
+		other_write(size, filled, 3000);
+		CHECK(mapped_load(f, size) == FILL && mapped_load(f, size + 2999) == FILL);
+	}
+}
+
+/* The node has named its ranges by then. */
+static void
+new_range_is_followed(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_load(f, 0) == FILL);
+	for (int i = 0; i < 3; i++) {
+		other_write(30 * PAGE, "b", 1);
+		task_sleep(20 * MS);
+	}
+	CHECK(mapped_load(f, 30 * PAGE) == 'b');
+	other_write(30 * PAGE, "c", 1);
+	CHECK(mapped_load(f, 30 * PAGE) == 'c');
+}
+
+/* Whichever node has truncated the file, a later extension lies below the size that was named. */
+static void
+extension_follows_truncation(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	for (off_t size = 30 * PAGE; size >= 20 * PAGE; size -= 10 * PAGE) {
+		CHECK(mapped_load(f, 0) == FILL);
+		for (int i = 0; i < 3; i++) {
+			other_write(15 * PAGE, "b", 1);
+			task_sleep(20 * MS);
+		}
+		if (size == 30 * PAGE)
+			other_truncate(size);
+		else
+			CHECK(sys_ftruncate(f, size) == 0);
+		CHECK(sys_fstat_size(f) == size && mapped_load(f, 0) == FILL);
+		other_write(size, filled, PAGE);
+		CHECK(mapped_load(f, size) == FILL);
+	}
+}
+
+static void
+idle_node_gives_up(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(conf->sight == PASSED ? O_RDONLY : O_RDWR);
+
+	CHECK(mapped_load(f, 0) == FILL);
+	for (off_t i = 0; i < 70; i++) {
+		CHECK(i > 60 || page_is_cached(0));
+		other_write(ARRAY_BYTES + i, "b", 1);
+	}
+	task_sleep(100 * MS);
+	CHECK(!page_is_cached(0));
+	other_write(0, "c", 1);
+	CHECK(mapped_load(f, 0) == 'c');
+}
+
+/* A transfer may have pinned the page. */
+static void
+storing_node_keeps_pages(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 0, 's') == 0);
+	for (off_t i = 0; i < 140; i++)
+		other_write(ARRAY_BYTES + i, "b", 1);
+	task_sleep(100 * MS);
+	CHECK(page_is_cached(0));
+}
+
+static void
+writer_keeps_no_first_pages(const struct kernel_conf *conf)
+{
+	struct file *f = sys_open(O_RDWR);
+
+	CHECK(sys_pwrite(f, filled, 2 * PAGE, PAGE) == 2 * PAGE);
+	CHECK(!page_is_cached(1) && !page_is_cached(2));
+}
+
+static void
+unlock_stores_pages(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(sys_flock(f, LOCK_EX) == 0 && mapped_store(f, 3 * PAGE, 's') == 0);
+	CHECK(sys_flock(f, LOCK_UN) == 0 && other_byte(3 * PAGE) == 's');
+}
+
+static void
+seek_finds_stores(const struct kernel_conf *conf)
+{
+	struct file *f;
+
+	other_truncate(100 * PAGE);
+	f = mapped(O_RDWR);
+	CHECK(sys_lseek(f, 50 * PAGE, SEEK_HOLE) == 50 * PAGE);
+	CHECK(mapped_store(f, 80 * PAGE, 's') == 0);
+	CHECK(sys_lseek(f, 50 * PAGE, SEEK_DATA) == 80 * PAGE);
+	CHECK(sys_lseek(f, 80 * PAGE, SEEK_HOLE) > 80 * PAGE);
+}
+
 /* --- watches --- */
 
 static void
@@ -88,6 +225,51 @@ version_follows_own_write(const struct kernel_conf *conf)
 
 	CHECK(sys_pwrite(writer, "w", 1, 0) == 1 && sys_close(writer) == 0);
 	CHECK(mapped_load(f, 0) == 'w' && sys_flock(f, LOCK_EX) == 0 && page_is_cached(0));
+}
+
+/* --- without a watch --- */
+
+/* A library keeps its pages however long that takes. The timer alone would need 3 s. */
+static void
+watch_returns_after_restart(const struct kernel_conf *conf)
+{
+	struct file *f;
+
+	other_write(0, "\177ELF", 4);
+	f = mapped(O_RDONLY);
+	CHECK(mapped_load(f, 10) == FILL);
+	servers_restart();
+	task_sleep(2200 * MS);
+	CHECK(page_is_cached(0));
+	other_write(10, "b", 1);
+	CHECK(mapped_load(f, 10) == 'b');
+}
+
+static void
+unwatched_file_is_compared(const struct kernel_conf *conf)
+{
+	struct file *f;
+
+	other_hand_out();
+	f = mapped(O_RDONLY);
+	CHECK(mapped_load(f, 0) == FILL);
+	other_write(0, "b", 1);
+	task_sleep(4000 * MS);
+	CHECK(mapped_load(f, 0) == 'b');
+}
+
+/* A transfer may have pinned the page. */
+static void
+unwatched_pages_stay_until_fsync(const struct kernel_conf *conf)
+{
+	struct file *f;
+
+	other_hand_out();
+	f = mapped(O_RDWR);
+	CHECK(mapped_load(f, 0) == FILL);
+	other_write(0, "b", 1);
+	task_sleep(4000 * MS);
+	CHECK(page_is_cached(0) && sys_msync(f) == 0 && mapped_load(f, 0) == 'b');
 }
 
 /* --- locks of another file --- */
@@ -175,6 +357,29 @@ locked_page_counts_as_dropped(const struct kernel_conf *conf)
 }
 
 static void
+small_writeback_holds_up_no_recall(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct io write = {.off = 20, .data = "w", .len = 1};
+
+	CHECK(mapped_store(f, 10, 's') == 0);
+	CHECK(task_ends_within(task_start(other_write_run, &write), 300 * MS));
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 's' && other_byte(20) == 'w');
+}
+
+static void
+stopped_thread_holds_up_no_recall(const struct kernel_conf *conf)
+{
+	struct io write = {.data = "w", .len = 1};
+	struct task *asker;
+
+	CHECK(mapped_load(mapped(O_RDONLY), 0) == FILL);
+	asker = task_start_held(lookup_run, NULL, AT_ANSWER);
+	CHECK(task_ends_within(task_start(other_write_run, &write), 400 * MS));
+	task_finish(asker, asker);
+}
+
+static void
 unlock_run(void *f)
 {
 	CHECK(sys_flock(f, LOCK_UN) == 0);
@@ -199,6 +404,27 @@ writeback_tells_after_answer(const struct kernel_conf *conf)
 }
 
 /* --- exclusive pages --- */
+
+static void
+take_finds_store(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 0, 's') == 0 && sys_msync(f) == 0 && mapped_store(f, 0, 't') == 0);
+	CHECK(other_take(0) && other_byte(0) == 't' && !page_is_cached(0) && page_is_cached(1));
+}
+
+static void
+array_is_not_exclusive(const struct kernel_conf *conf)
+{
+	struct file *f;
+
+	other_truncate(100 * PAGE);
+	f = mapped(O_RDWR);
+	for (off_t idx = 0; idx < 100; idx++)
+		CHECK(mapped_store(f, idx * PAGE, 's') == 0 && sys_msync(f) == 0);
+	CHECK(other_take(0) && !other_take(99) && other_byte(99 * PAGE) == 's');
+}
 
 /* The time doubles with each load that no store follows. */
 static void
@@ -228,6 +454,18 @@ stored_small_file_moves(const struct kernel_conf *conf)
 }
 
 const struct scene mapping_scenes[] = {
+    SCENE(write_drops_its_range),
+    SMALL_SCENE(small_file_follows),
+    SCENE(extension_reaches_mapping),
+    SCENE(new_range_is_followed),
+    SCENE(extension_follows_truncation),
+    SCENE(idle_node_gives_up),
+    SCENE(storing_node_keeps_pages),
+    SCENE(writer_keeps_no_first_pages),
+    SCENE(unlock_stores_pages),
+    SCENE(seek_finds_stores),
+    SCENE(take_finds_store),
+    SCENE(array_is_not_exclusive),
     SCENE(first_load_gets_size),
     SCENE(open_watches_old_pages),
     SMALL_SCENE(contended_small_file_moves),
@@ -235,11 +473,16 @@ const struct scene mapping_scenes[] = {
     SCENE(other_ranges_are_not_told),
     SCENE(version_keeps_pages),
     SMALL_SCENE(version_follows_own_write),
+    SCENE(watch_returns_after_restart, .fits = traces_callers),
+    SCENE(unwatched_file_is_compared),
+    SCENE(unwatched_pages_stay_until_fsync),
     SCENE(lock_finds_untold_write),
     SCENE(lock_gives_size_without_pages),
     SCENE(unlock_stores_other_files),
     SCENE(telling_write_holds_up_no_load),
     SCENE(locked_page_counts_as_dropped),
+    SMALL_SCENE(small_writeback_holds_up_no_recall),
+    SCENE(stopped_thread_holds_up_no_recall),
     SCENE(writeback_tells_after_answer),
     SCENE(taken_page_gets_used_first),
     SMALL_SCENE(stored_small_file_moves),

@@ -16,6 +16,102 @@ size_stays(off_t size)
 	CHECK(kernel_size() == (uint64_t)size);
 }
 
+/* --- what programs see --- */
+
+static void
+truncation_ends_reads(const struct kernel_conf *conf)
+{
+	struct file *f = sys_open(O_RDONLY);
+
+	for (off_t size = ARRAY_BYTES; size > 10 * PAGE; size -= 7 * PAGE + 300) {
+		other_truncate(size);
+		CHECK(read_checked(conf, f) == size && kernel_size() == (uint64_t)size);
+	}
+}
+
+static void
+truncation_ends_mapping(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	CHECK(mapped_load(f, 30 * PAGE) == FILL && mapped_load(f, 20 * PAGE + 50) == FILL);
+	other_truncate(20 * PAGE + 10);
+	CHECK(mapped_load(f, 30 * PAGE) == -EFAULT || conf->sight == PASSED);
+	CHECK(mapped_load(f, 20 * PAGE + 50) <= 0 && mapped_load(f, 20 * PAGE + 9) == FILL);
+}
+
+/* An answer with the old size is applied after the truncation. */
+static void
+late_answer_keeps_no_size(const struct kernel_conf *conf)
+{
+	struct file *f = sys_open(O_RDONLY);
+	struct task *asker;
+
+	CHECK(read_checked(conf, f) == ARRAY_BYTES);
+	other_write(0, filled, 1);
+	asker = task_start_held(fstat_run, f, AT_ANSWER);
+	other_truncate(12 * PAGE + 1);
+	task_release(asker);
+	CHECK(read_checked(conf, f) == 12 * PAGE + 1);
+	task_join(asker);
+}
+
+static void
+seek_finds_the_end(const struct kernel_conf *conf)
+{
+	struct file *f = sys_open(O_RDONLY);
+
+	for (off_t i = 0, size = ARRAY_BYTES; i < 6; i++) {
+		off_t end;
+
+		CHECK(read_checked(conf, f) == size);
+		if (i % 2 == 0)
+			other_write(size, filled, 5000);
+		else
+			other_truncate(size - 7000);
+		size += i % 2 == 0 ? 5000 : -7000;
+		do
+			end = sys_lseek(f, 0, SEEK_END);
+		while (end == -EINTR && conf->sight == PASSED);
+		CHECK(end == size);
+	}
+}
+
+static void
+write_beyond_run(void *f)
+{
+	CHECK(sys_pwrite(f, filled, 100, ARRAY_BYTES + 1000) == 100);
+}
+
+/* The writer clears the cache from the size that it has read on, where the other node has written
+ * since. */
+static void
+cleared_hole_is_dropped(const struct kernel_conf *conf)
+{
+	struct file *f = sys_open(O_RDWR), *reader = sys_open(O_RDONLY);
+	struct task *writer;
+
+	CHECK(read_checked(conf, reader) == ARRAY_BYTES);
+	writer =
+	    task_start_held(write_beyond_run, f, file_is_direct(f) ? AT_REQUEST : AT_WRITE_START);
+	other_write(ARRAY_BYTES, filled, 2000);
+	task_start(release_run, writer);
+	CHECK(read_checked(conf, reader) == ARRAY_BYTES + 2000);
+	task_join(writer);
+	CHECK(read_checked(conf, reader) == ARRAY_BYTES + 2000);
+}
+
+static void
+append_goes_to_the_end(const struct kernel_conf *conf)
+{
+	struct file *f = sys_open(O_RDWR | O_APPEND), *reader = sys_open(O_RDONLY);
+
+	CHECK(read_checked(conf, reader) == ARRAY_BYTES);
+	other_truncate(20 * PAGE + 10);
+	CHECK(sys_pwrite(f, "xyz", 3, 0) == 3 && other_size() == 20 * PAGE + 13);
+	CHECK(read_checked(conf, reader) == 20 * PAGE + 13);
+}
+
 /* --- the thread that lowers the size --- */
 
 static void
@@ -233,7 +329,9 @@ raise_waits_for_truncation(const struct kernel_conf *conf)
 	struct task *cutter, *writer;
 
 	CHECK(mapped_load(cut.file, 0) == FILL);
+	other_truncate(ARRAY_BYTES - 1); /* the first one waits until the name has expired */
 	other_begin_writing();
+	task_sleep(200 * MS);
 	cutter = task_start_held(ftruncate_run, &cut, AT_SIZE_LOCKED);
 	task_advance(cutter, AT_ANSWER);
 	writer = task_start(other_write_run, &write);
@@ -334,6 +432,12 @@ seek_does_not_wait_for_itself(const struct kernel_conf *conf)
 }
 
 const struct scene shrinking_scenes[] = {
+    SCENE(truncation_ends_reads),
+    SCENE(truncation_ends_mapping),
+    SCENE(late_answer_keeps_no_size),
+    SCENE(seek_finds_the_end),
+    SCENE(cleared_hole_is_dropped),
+    SCENE(append_goes_to_the_end),
     SCENE(lock_lowers_size, .fits = reaches_its_mount),
     SCENE(load_waits_for_size, .fits = reaches_its_mount),
     SCENE(pipe_keeps_its_bytes, .fits = reaches_its_mount),

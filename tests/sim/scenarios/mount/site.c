@@ -28,7 +28,8 @@ struct other_call {
 		MAPS,
 		TELLS,
 		STORES,
-		LIMITS
+		LIMITS,
+		HANDS_OUT
 	} kind;
 	daos_off_t off;
 	d_iov_t iov;
@@ -131,6 +132,9 @@ call_run(void *arg)
 	case LIMITS:
 		quota_set();
 		break;
+	case HANDS_OUT:
+		OK(dfs_get_file_oh(file, &(daos_handle_t){}));
+		break;
 	case TAKES:
 		OK(dfs_obj_take(file, (struct deleg_range){c->off, c->off + PAGE_BYTES}, false,
 				&take));
@@ -198,6 +202,12 @@ other_exhaust_quota(void)
 {
 	other_call(&(struct other_call){LIMITS});
 	task_sleep(3 * SC_SEC);
+}
+
+void
+other_hand_out(void)
+{
+	other_call(&(struct other_call){HANDS_OUT});
 }
 
 /* --- the peer --- */
@@ -294,6 +304,24 @@ mounter_stall(void)
 }
 
 static void
+restart_order(struct sc *sc)
+{
+	for (uint32_t node = 0; node < sc->conf.engine_nr; node++) {
+		engine_hand_over(sc->nodes[node].engine);
+		sc_stop(sc, node);
+		sim_run_for(sc->sim, 100 * SC_MS);
+		sc_start(sc, node);
+		CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	}
+}
+
+void
+servers_restart(void)
+{
+	site_call(restart_order);
+}
+
+static void
 scene_task(void *arg)
 {
 	site.scene->run(&site.conf);
@@ -359,7 +387,7 @@ in_child(void (*fn)(void))
 	pid_t pid;
 
 	fflush(NULL);
-	pid = fork();
+	pid = _Fork(); /* the handlers of fork() would end the threads of the simulated system */
 	if (pid == 0) {
 		site.has_failed = false;
 		fn();
@@ -440,7 +468,7 @@ static void
 seed_play(uint64_t seed)
 {
 	site.conf = (struct kernel_conf){
-	    .release = seed % RELEASE_NR, .sight = seed / RELEASE_NR % SIGHT_NR, .seed = seed};
+	    .release = seed % RELEASE_NR, .sight = seed % SIGHT_NR, .seed = seed};
 	in_child(site_play);
 }
 

@@ -34,8 +34,6 @@ struct scene {
 		.name = #fn, .run = fn, .file_bytes = SMALL_BYTES                                  \
 	}
 
-extern const struct scene lapse_scenes[];
-
 /* Run the scenes that the arguments name, or all. Twelve seeds in a row cover each release with
  * each sight. Each list ends with an empty scene, and the lists end with NULL. */
 void scenes_run(int argc, char **argv, const struct scene *const *lists);
@@ -51,6 +49,8 @@ bool other_finds_small_file(void);
 bool other_take(uint32_t idx);
 /* Give the container a quota that it exceeds. */
 void other_exhaust_quota(void);
+/* Take the file's array by dfs_get_file_oh(), after which it has no delegations. */
+void other_hand_out(void);
 
 /* The second is the write of a mount that dies before it can tell other nodes. */
 void peer_write(off_t off, const void *data, size_t len);
@@ -67,6 +67,8 @@ uint64_t peer_heard_end(void);
 void mounter_cut(bool is_cut);
 /* Let that node stand still for half a second. */
 void mounter_stall(void);
+/* Stop and start each engine in turn. */
+void servers_restart(void);
 
 /* In a task: run a function of the simulator's harness, and wait for it. */
 struct sc;

@@ -9,6 +9,212 @@
 #include "steps.h"
 
 static void
+writeback_keeps_other_bytes(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0);
+	other_write(20, "w", 1);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 's' && other_byte(20) == 'w');
+}
+
+static void
+later_write_beats_store(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0);
+	other_write(10, "w", 1);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 'w' && mapped_load(f, 10) == 'w');
+}
+
+/* The node reads the file after the write was stored, so only the bytes can tell. */
+static void
+write_beats_store_beside_reads(const struct kernel_conf *conf)
+{
+	struct io write = {.off = 10, .data = "w", .len = 1};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	other_write(0, "b", 1); /* the recall is over */
+	task_sleep(20 * MS);
+	CHECK(mapped_store(f, 10, 's') == 0);
+	own_task_trap(AT_NOTIFICATION);
+	writer = task_start(other_write_run, &write);
+	dropper = own_task_await();
+	CHECK(mapped_load(f, 20 * PAGE) == FILL);
+	task_release(dropper);
+	task_join(writer);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 'w');
+}
+
+/* The write leaves the servers' bytes as they were. */
+static void
+same_bytes_beat_store(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0 && mapped_store(f, 11, 's') == 0);
+	other_write(10, filled, 1);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == FILL && mapped_load(f, 10) == FILL);
+	CHECK(other_byte(11) == 's');
+}
+
+static void
+long_write_beats_stores(const struct kernel_conf *conf)
+{
+	static char data[3 * PAGE];
+	struct file *f = mapped(O_RDWR);
+
+	memset(data, FILL, sizeof(data));
+	data[PAGE] = 'w';
+	for (off_t idx = 0; idx < 4; idx++)
+		CHECK(mapped_store(f, idx * PAGE, 's') == 0);
+	other_write(0, data, sizeof(data));
+	CHECK(sys_msync(f) == 0 && other_byte(0) == FILL && other_byte(PAGE) == 'w');
+	CHECK(other_byte(2 * PAGE) == FILL && other_byte(3 * PAGE) == 's');
+}
+
+/* The page is loaded after the write was stored, and before the node hears of it. */
+static void
+store_beats_write_that_it_has_seen(const struct kernel_conf *conf)
+{
+	struct io write = {.off = 20 * PAGE, .data = "w", .len = 1};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	other_write(0, "b", 1); /* the recall is over */
+	task_sleep(20 * MS);
+	own_task_trap(AT_NOTIFICATION);
+	writer = task_start(other_write_run, &write);
+	dropper = own_task_await();
+	CHECK(mapped_load(f, 20 * PAGE) == 'w' && mapped_store(f, 20 * PAGE, 's') == 0);
+	task_release(dropper);
+	task_join(writer);
+	CHECK(sys_msync(f) == 0 && other_byte(20 * PAGE) == 's');
+}
+
+static void
+writeback_makes_no_file_longer(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 20 * PAGE + 5, 's') == 0 && mapped_store(f, 30 * PAGE, 's') == 0);
+	other_truncate(20 * PAGE + 10);
+	CHECK(sys_msync(f) == 0 && other_size() == 20 * PAGE + 10 &&
+	      other_byte(20 * PAGE + 5) == 's');
+}
+
+static void
+direct_write_meets_dirty_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR), *writer = sys_open(O_WRONLY);
+
+	CHECK(file_is_direct(writer) && mapped_store(f, 10, 's') == 0 &&
+	      mapped_store(f, 11, 's') == 0);
+	CHECK(sys_pwrite(writer, "w", 1, 11) == 1 && mapped_load(f, 11) == 'w');
+	CHECK(sys_msync(f) == 0 && other_byte(10) == 's' && other_byte(11) == 'w');
+}
+
+static void
+cached_write_run(void *f)
+{
+	CHECK(sys_pwrite(f, "w", 1, 10) == 1);
+}
+
+/* The page is dropped and loaded again between the writer's copy and its request. */
+static void
+write_outlasts_its_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 10) == FILL);
+	writer = task_start_held(cached_write_run, f, AT_WRITE_COPIED);
+	other_write(20, "o", 1);
+	CHECK(mapped_load(f, 20) == 'o');
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 10) == 'w');
+}
+
+static void
+reloaded_page_undoes_no_write(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 10) == FILL);
+	writer = task_start_held(cached_write_run, f, AT_WRITE_COPIED);
+	other_write(20, "o", 1);
+	CHECK(mapped_store(f, 30, 's') == 0);
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 10) == 'w' && sys_msync(f) == 0);
+	CHECK(other_byte(10) == 'w' && other_byte(20) == 'o' && other_byte(30) == 's');
+}
+
+static void
+page_write_run(void *f)
+{
+	char page[PAGE];
+
+	memset(page, 'w', PAGE);
+	CHECK(sys_pwrite(f, page, PAGE, 20 * PAGE) == PAGE);
+}
+
+/* dfuse has never seen the page that is dropped. */
+static void
+write_outlasts_its_new_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	task_sleep(200 * MS);
+	writer = task_start_held(page_write_run, f, AT_WRITE_COPIED);
+	other_write(20 * PAGE, "o", 1);
+	CHECK(mapped_load(f, 20 * PAGE) > 0);
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 20 * PAGE + 1) == 'w');
+}
+
+/* Mapping a direct descriptor drops all pages, without a request. */
+static void
+write_outlasts_a_silent_drop(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR), *other = sys_open(O_RDWR | O_APPEND);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 10) == FILL);
+	task_sleep(200 * MS);
+	CHECK(sys_pwrite(f, "v", 1, 10) == 1);
+	writer = task_start_held(cached_write_run, f, AT_WRITE_COPIED);
+	sys_mmap(other);
+	CHECK(mapped_load(f, 10) > 0);
+	task_release(writer);
+	task_join(writer);
+	CHECK(mapped_load(f, 10) == 'w');
+}
+
+/* The drop for one write must not put the next one in doubt. */
+static void
+undisturbed_write_keeps_its_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_load(f, 10) == FILL && sys_pwrite(f, "u", 1, 10) == 1);
+	other_write(20, "o", 1);
+	CHECK(mapped_load(f, 20) == 'o');
+	task_sleep(200 * MS);
+	CHECK(sys_pwrite(f, "v", 1, 10) == 1 && mapped_load(f, 10) == 'v');
+	CHECK(sys_pwrite(f, "w", 1, 10) == 1 && (page_is_cached(0) || file_is_direct(f)));
+}
+
+static void
 mapper_drops_earlier_pages(const struct kernel_conf *conf)
 {
 	struct file *f = mapped(O_RDONLY);
@@ -132,6 +338,19 @@ read_into_mapping_is_stored(const struct kernel_conf *conf)
 }
 
 const struct scene writeback_scenes[] = {
+    SCENE(writeback_keeps_other_bytes),
+    SCENE(later_write_beats_store),
+    SCENE(write_beats_store_beside_reads),
+    SCENE(same_bytes_beat_store),
+    SCENE(long_write_beats_stores),
+    SCENE(store_beats_write_that_it_has_seen),
+    SCENE(writeback_makes_no_file_longer),
+    SCENE(direct_write_meets_dirty_page),
+    SCENE(write_outlasts_its_page),
+    SCENE(reloaded_page_undoes_no_write),
+    SCENE(write_outlasts_its_new_page),
+    SCENE(write_outlasts_a_silent_drop),
+    SCENE(undisturbed_write_keeps_its_page),
     SCENE(mapper_drops_earlier_pages),
     SCENE(oldest_hashes_drop_their_pages, .fits = traces_callers),
     SCENE(new_delegation_covers_no_old_page),
