@@ -1,4 +1,11 @@
-/* A standby keeps a job's mount alive when the job that has been serving it ends (README.md). */
+/*
+ * A standby keeps a job's mount alive when the job that has been serving it ends (README.md).
+ *
+ * A job's processes block SIGTERM, and count as warned while one is pending. A standby that is not
+ * warned asks a warned dfuse for a replacement by itself. The relieved dfuse leaves a warned
+ * standby behind, so that its job still counts as a user of the mount. A warned standby takes over
+ * only if no other does within 200 ms.
+ */
 #include <libgen.h>
 #include <poll.h>
 #include <signal.h>

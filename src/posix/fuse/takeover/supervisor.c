@@ -1,4 +1,19 @@
-/* A supervisor keeps the descriptors of a mount outside of dfuse's container (README.md). */
+/*
+ * A supervisor keeps the descriptors of a mount outside of dfuse's container (README.md).
+ *
+ * 1. The supervisor sends one byte. With the device and the state, this dfuse acts as the keeper of
+ *    a dead one. Otherwise it mounts.
+ * 2. A dfuse that begins to serve sends S, with the device, the state, and its keeper's holds.
+ * 3. dfuse --replace runs no trial. The old dfuse answers it, sends L with the holds of its
+ *    sessions too, records that the state is clean, and ends the socket. Only then does the
+ *    supervisor start the successor, or let the container end.
+ * 4. A successor waits until no other process has a lock on the state, because the end of a
+ *    container is no single event.
+ * 5. The keeper starts one successor. If that fails, or all processes end, the socket ends and the
+ *    supervisor starts another dfuse.
+ * 6. Exit status 3 says not to: dfuse was ending, or the pool, container, snapshot or the right to
+ *    open them has gone.
+ */
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
