@@ -1,6 +1,7 @@
 /*
- * Copying what only a container knows of a file or directory: its object class, chunk size and
- * ctime (struct fs_layout). A restore brings those back.
+ * Copies the properties that a file or directory has only in a container: its object class, its
+ * chunk size and its stored ctime (struct fs_layout). A class or chunk size of 0 leaves the choice
+ * to the destination.
  */
 #include <errno.h>
 
@@ -58,8 +59,9 @@ misfit_tell(struct copy *c, const struct copy_dir *dir, const char *name, daos_o
 	copy_notice(c, dir, name, text);
 }
 
-/* Choose the class of a copy: the same one, or else its redundancy with as many groups as the pool
- * has room for, or else 0. */
+/* Choose the object class of a copy. Keep the source's class if it fits the destination. Otherwise
+ * try the class with the same redundancy and as many groups as the pool allows. If that does not
+ * fit either, return 0 for the destination's default. */
 static daos_oclass_id_t
 class_choose(struct copy *c, const struct copy_dir *dir, const char *name, daos_oclass_id_t oclass)
 {
@@ -88,9 +90,10 @@ defaults_drop(const struct fs *src, bool is_dir, struct fs_layout *l)
 		l->chunk_bytes = 0;
 }
 
-/* Clear the settings that a move takes for automatic ones. The public API does not tell a class
- * that somebody chose from an automatic one, whose groups fit only the old pool. So a class stays
- * only if it has another redundancy than the container's. */
+/* For `daos pool move`: clear the settings that were probably chosen automatically, so that the new
+ * pool chooses its own. `usual` has the defaults of the source's container. An automatic class has
+ * a number of groups that suits the old pool, but the public API does not tell whether a class was
+ * automatic. A class is therefore kept only if its redundancy differs from the default. */
 static void
 usual_drop(struct fs_layout usual, bool is_dir, struct fs_layout *l)
 {

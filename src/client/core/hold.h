@@ -14,32 +14,37 @@
 
 #include "proto/agent.pb-c.h"
 
-/* The contents of that file. */
+/* The contents of that file, which all holds of one handle on a node share. */
 struct hold_file {
-	/* The agent changes this when it finds that the handle is not open. */
+	/* A counter that the agent advances when the service may no longer know the handle. A
+	 * client that sees it change renews its capability, and so finds out. */
 	_Atomic uint8_t doubts;
 	_Atomic uint32_t user_nr; /* the processes that share a pool handle (cont/share.c) */
-	uint32_t hold_nr;         /* the holds that have got a number; only the agent uses it */
+	uint32_t hold_nr;         /* the highest hold.number so far; only the agent uses it */
 };
 
 struct hold {
 	uuid_t node;
 	/* Points to hold_file.doubts in the mapping. NULL: the hold is empty. */
 	const _Atomic uint8_t *doubts;
-	uint32_t number; /* differs from that of the node's other holds of the handle; 0: none */
+	/* Tells apart the processes of a node that share the handle, so that the agent can report
+	 * which of them have ended. 0: the hold has no number. */
+	uint32_t number;
 };
 
 /* The calls to the agent, which the simulator replaces. take() leaves the hold empty if it
  * fails. */
 struct hold_ops {
 	void (*take)(void *arg, const uuid_t handle, struct hold *hold);
-	/* Like take(), but hardly waits. */
+	/* Like take(), but with a much shorter timeout. */
 	void (*try_take)(void *arg, const uuid_t handle, struct hold *hold);
 	void (*drop)(void *arg, struct hold *hold);
-	/* Make an AGENT_SHARE_ request. ret_body may be NULL; its data is malloced. */
+	/* Send one of the AGENT_SHARE_* requests, by which processes share handles (cont/share.c).
+	 * ret_body may be NULL; the caller frees its data. */
 	int (*share)(void *arg, Agent__Request *req, ProtobufCBinaryData *ret_body);
 };
 
+/* Return hold_file.user_nr, or UINT32_MAX for an empty hold, where the count is unknown. */
 static inline uint32_t
 hold_user_nr(const struct hold *hold)
 {

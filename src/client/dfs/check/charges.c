@@ -1,11 +1,22 @@
 /*
- * Checking what the users of a shared container are charged for. A user's files form a project, and
- * a name outside it is charged by a stand-in (../delegation/charge.h). The targets count what they
- * store, so three things can be wrong. A name can lack its stand-in, or a stand-in its name. The
- * service may not know whose a project is. And an object id can have another project than that of
- * its file's owner, which only a copy of the file can change.
+ * Checks that each user of a shared container is charged for the right files.
  *
- * All three show at the names whose project is not that of their directory.
+ * Each user has a project, and the targets charge an object to the project in its id. They charge a
+ * directory entry to the project of its directory. If that directory has no project, libdfs also
+ * stores a copy of the entry in an object of the user's project. That copy is called a stand-in
+ * (../delegation/charge.h).
+ *
+ * The checker examines the entries whose project differs from that of their directory, and looks
+ * for three faults:
+ *
+ * 1. An entry lacks its stand-in, or a stand-in has outlived its entry. A repair writes or removes
+ * the stand-in.
+ *
+ * 2. The management service has no record of the user to whom a project belongs. A repair assigns
+ * the project to the user who owns most of its files.
+ *
+ * 3. The project in a file's id is not that of the file's owner. This is only reported, because a
+ * file has to be copied to get another id.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -135,6 +146,7 @@ value_charge(const char *akey, void *arg)
 	return rc;
 }
 
+/* Write the missing stand-in of an entry, with the entry's body and extended attributes. */
 static int
 stand_in_write(struct slot s, const struct dfs_entry *e)
 {
@@ -210,6 +222,7 @@ account_visit(struct dfs_walk *tree, struct dfs_found *f)
 	return names_walk_next(w, f);
 }
 
+/* Report a project for which the service knows no user. A repair assigns it to u->owner. */
 static int
 user_adopt(struct walk *w, struct user *u, uint32_t project)
 {
@@ -259,8 +272,8 @@ accounts_check(struct walk *w)
 
 /* --- files that count for the wrong user --- */
 
-/* Report a file that counts for another user than its owner. What a directory's owner has in it is
- * wrong in the same way as the directory, so only the top is named. */
+/* Report a file that is charged to somebody other than its owner. Files without a project that have
+ * the same owner as their directory are skipped, so that a whole tree is reported only once. */
 static enum dfs_walk_next
 owner_visit(struct dfs_walk *tree, struct dfs_found *f)
 {
@@ -322,7 +335,7 @@ charges_check(struct walk *w)
 	if (c == NULL)
 		return ENOMEM;
 	walk_print(w, "Comparing the accounts of users with their files");
-	/* A repair may have given a user the first stand-in. */
+	/* List the objects again, because the repair may have created an object for stand-ins. */
 	rc = is_asked(w, DFS_CHECK_RELINK | DFS_CHECK_UNLINK)
 		 ? objects_list(w) ?: objects_release(w)
 		 : 0;

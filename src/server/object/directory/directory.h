@@ -1,11 +1,12 @@
 /*
- * What a target does for the directories of libdfs (README.md). A directory widens when it moves to
- * more redundancy groups, which gives its layout a new generation. Each group stores that
- * generation and the directory's time in a header object. A request states the generation that it
- * assumes in a struct dir_view.
+ * What a target does for the directories of libdfs (README.md). A growing directory widens: it
+ * spreads over more redundancy groups, and its layout gets a new generation number. Each group has
+ * a header object, which stores that generation and the directory's time, that is, the time of the
+ * last change of its names.
  *
- * Unless a comment says otherwise, these functions do nothing for a request without a struct
- * dir_view.
+ * Each request begins with a struct obj_head. A request about a directory includes a struct
+ * dir_view there, with the generation that the client assumes. Unless a comment says otherwise,
+ * these functions do nothing for other requests.
  */
 #ifndef SERVER_OBJ_DIRECTORY_H
 #define SERVER_OBJ_DIRECTORY_H
@@ -13,7 +14,8 @@
 #include "base/hash.h"
 #include "server/object/obj_internal.h"
 
-/* Return the key of a directory in struct obj_dirs. Its header has the same one. It is never 0. */
+/* Return the key under which struct obj_dirs keeps a directory. The id of the directory and that of
+ * its header give the same key, which is never 0. */
 static inline uint64_t
 obj_dir_key(const struct cont_shard *cont, daos_obj_id_t oid)
 {
@@ -34,8 +36,8 @@ obj_dir_group(daos_obj_id_t oid, uint32_t shard)
 /* Check the directory's layout after a read. -DER_MISMATCH: the request assumes another one. */
 int co_fn obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			     const struct obj_head *head);
-/* Do the same check after a fetch, if the fetch needs it. Also add the enum dir_advice to the
- * reply. */
+/* Do the same check after a fetch that has found no entry, or has read at a given epoch. If it has
+ * found no entry, also add the enum dir_advice to the reply. */
 int co_fn obj_dir_fetched(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			  const struct obj_rw *m, struct obj_rw_rep *rep);
 /* Record a read timestamp, so that the layout cannot change at or below the epoch. */
@@ -49,7 +51,8 @@ int co_fn obj_dir_change_check(struct obj_svc *svc, struct cont_shard *cont,
  * -DER_NONEXIST here. */
 int co_fn obj_dir_insert_check(struct obj_svc *svc, struct cont_shard *cont,
 			       const struct obj_head *head, uint64_t epoch);
-/* Return -DER_MISMATCH if the request's directory has widened. It waits for a prepared widening. */
+/* Return -DER_MISMATCH if the request's directory has widened. If a widening is prepared but not
+ * yet decided, wait for its outcome. */
 int co_fn obj_dir_is_narrow(struct obj_svc *svc, struct cont_shard *cont,
 			    const struct obj_head *head);
 /* Recall the delegations of a directory if the update changes its layout. Call it for any
@@ -73,7 +76,7 @@ uint8_t co_fn obj_dir_advice(struct obj_svc *svc, struct cont_shard *cont, const
 
 /* --- time.c --- */
 
-/* What VOS refers to while the time is stored. */
+/* The arguments of the VOS update that stores the time. They must live until that update ends. */
 struct dir_time {
 	struct dir_key key;
 	daos_key_t dkey;
@@ -81,13 +84,14 @@ struct dir_time {
 	struct vos_io io;
 };
 
-/* Tell whether a change with this head must also store the note's time as the directory's time. */
+/* Tell whether the change must also store note->time_ns, which the client has chosen, as the
+ * directory's time. */
 bool obj_dir_stores_time(const struct obj_head *change, const struct deleg_note *note);
 /* Make the operation that stores a directory's time in the header that belongs to this shard. */
 int co_fn obj_dir_time_op(struct vos_cont *vos, const struct vos_oid *dir, uint64_t ns,
 			  struct dir_time *t, struct vos_op *ret_op);
-/* Prepare any operation with dtx_keep(), together with the directory's time if the request stores
- * one. */
+/* Prepare an operation on any object, directory or not, with dtx_keep(). If the request has a
+ * directory's time to store, prepare that in the same transaction. */
 int co_fn obj_keep(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 		   uint32_t map_ver, uint32_t parts, struct vos_op *op, uint64_t *ret_clock);
 /* Apply an operation with vos_apply(), together with the directory's time. It frees op.up in any

@@ -1,10 +1,15 @@
 /*
- * Stores and restores the positions of a pool's aggregation and compaction, so that they continue
- * after a restart. A step stores its position in its own transaction, so after a crash everything
- * before that position is done. A walk that continues repeats the dkey that it was in.
+ * Lets a pool's aggregation and compaction continue after a restart. Both walk through a container
+ * in key order, in steps of one transaction each (vos_trim.h). The position of a walk is the object
+ * and the dkey that it has reached.
  *
- * A pool stores the position of only one container's aggregation. A pass replaces another
- * container's position only after SAVE_STEPS steps.
+ * A step stores the position in the same transaction as its work, so after a crash everything
+ * before the stored position is done. A step that changes nothing stores it only once in SAVE_STEPS
+ * steps. A resumed walk starts again at the beginning of the stored dkey.
+ *
+ * A pool has room for the position of only one container's aggregation. If another container's
+ * position is stored there, a walk overwrites it only once in SAVE_STEPS steps, so a short walk
+ * never does.
  */
 #include "store/vos/aggregate/vos_trim.h"
 
@@ -45,7 +50,7 @@ position_get(const struct vos_walk_df *df, struct vos_trim_pos *pos)
 	obj->inside = df->inside != 0;
 	obj->retained = df->retained;
 	dkey->set = dkey->inside = dkey->key.len > 0;
-	dkey->retained = UINT64_MAX;
+	dkey->retained = UINT64_MAX; /* the dkey starts again, so no version was kept in it yet */
 	return 0;
 }
 
