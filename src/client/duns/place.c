@@ -1,9 +1,16 @@
 /*
- * From a path of the file system to its container, snapshot and directory.
+ * Finds the container, the snapshot and the directory that a path of the file system leads to.
  *
- * dfuse answers for its directories. A file, a directory below .snapshots, and every path of
- * another file system get their answer from a directory above them. That search
- * ends at the root of the path's mount, because what lies above says nothing about the mount.
+ * There are two sources. dfuse reports the container and the path of each of its directories in the
+ * attribute PLACE_XATTR. On any file system, a "link" is a file or directory whose attribute
+ * DUNS_XATTR_NAME names a container.
+ *
+ * If neither applies to the path itself, the search goes up through its parents. That is the case
+ * for an ordinary file, a directory below .snapshots, and most paths outside dfuse. The search ends
+ * at the root of the path's mount, because the directories above it belong to another file system.
+ *
+ * In the names below, the "list" is a .snapshots directory, which lists the snapshots. Asking it
+ * for its container gives EXDEV. An "old link" is a link inside a snapshot, which is not followed.
  */
 #include "client/duns/place.h"
 
@@ -17,6 +24,7 @@
 struct search {
 	struct duns_place *place;
 	struct dfuse_place answer; /* its path is "" unless dfuse has named the container */
+	/* A link has named the container, and dfuse has not. */
 	bool by_link;
 	char dir[PATH_MAX];  /* the directory that the search has reached */
 	char rest[PATH_MAX]; /* the path from there to the file */
@@ -33,6 +41,7 @@ link_read(const char *path, struct duns_attr_t *attr)
 	return duns_parse_attr(text, n, attr);
 }
 
+/* Does the path show a snapshot, and has the search not yet left it through .snapshots? */
 static bool
 is_in_snapshot(const struct search *s)
 {
@@ -52,7 +61,8 @@ container_ask(struct search *s, const char *path, struct duns_attr_t *attr)
 
 	if (len < 0 && errno == ESTALE)
 		return ESTALE;
-	/* Above the last name, a link that dfuse has not followed is an ordinary directory. */
+	/* On dfuse, only the path's last component can count as a link. If dfuse has not followed a
+	 * link in an earlier one, that is an ordinary directory. */
 	if (!answers || (is_last && a->has_xattrs != 0))
 		rc = link_read(path, attr);
 	s->by_link = rc == 0 && (!answers || !is_in_snapshot(s));
@@ -64,7 +74,9 @@ container_ask(struct search *s, const char *path, struct duns_attr_t *attr)
 	return duns_parse_attr(a->container, sizeof(a->container), attr);
 }
 
-/* Move the search to the parent directory. Returns false at the root of the mount. */
+/* Move the search to the parent directory. Returns false at the root of the mount. from_list says
+ * that it leaves a .snapshots directory. ".snapshots/NAME" is then left out of s->rest, because it
+ * is no part of the path in the container. */
 static bool
 ascend(struct search *s, bool from_list)
 {

@@ -1,4 +1,8 @@
-/* The beginning and end of a mount's write-behind, and which calls it may delay. */
+/*
+ * The parts of write-behind that concern a whole mount: starting and ending it, waiting until the
+ * delayed changes are stored, and failing them after the mount's session was fenced.
+ * ../delayed/state.h defines the terms, such as delay, grant, loss and host.
+ */
 #include "base/time_units.h"
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/inode/inode.h"
@@ -15,7 +19,8 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 
 	if (b == NULL)
 		return ENOMEM;
-	/* Grants need a holder's session, also in a container that is too old for delegations. */
+	/* The servers reserve space only for a session that may hold delegations. Ask for one even
+	 * if the container is too old to have delegations. */
 	if (dfs->delegs == NULL)
 		dc_rights_intend(dfs->coh, SESSION_MAY_CACHE);
 	*b = (struct behind){.dfs = dfs,
@@ -46,6 +51,7 @@ pause_for_jobs(void)
 		dc_job_cancel(dc_job_self(), false);
 }
 
+/* The first step of an unmount: tell the background jobs to end all delays, and wait for them. */
 void
 behind_stop(dfs_t *dfs)
 {
@@ -59,6 +65,7 @@ behind_stop(dfs_t *dfs)
 	INVARIANT(b->delay_nr == 0 && b->bytes == 0 && b->owner == NULL);
 }
 
+/* The last step: wait for the job that maintains the grants (b->tending), and free the state. */
 void
 behind_end(dfs_t *dfs)
 {
@@ -81,12 +88,14 @@ behind_end(dfs_t *dfs)
 	free(b);
 }
 
+/* Store the delayed changes, so that another process can use the file's array. */
 int
 dfs_obj_settle(dfs_obj_t *obj)
 {
 	return behind_settle(obj->dfs, false);
 }
 
+/* Store the delayed changes, and report once if any of obj or of something below it were lost. */
 int
 dfs_obj_sync(dfs_obj_t *obj)
 {

@@ -1,11 +1,20 @@
 /*
- * The direct writes of processes that were killed. A library publishes each write, and dfuse has
- * the servers refuse its late requests. Each write leaves a beginning of its data, but the threads
- * of a process can leave a gap between theirs, so dfuse takes back what lies beyond that. It also
- * takes back a write that has failed while it waited for a server.
+ * Cleans up after processes that were killed while an interception library was writing for them.
  *
- * A job makes that cut, for all such writes of a file together. The dying process waits for it when
- * it closes the file, and so does every request of this node that uses or changes the size.
+ * A library describes each running write in a struct il_write, called a record in this file. The
+ * records are in a segment, which is memory that dfuse shares with one user's libraries. A record's
+ * `name` is the id by which the servers know the write, or 0 if the record is free. The writing
+ * thread holds the record's robust mutex, so a name without a holder means a killed write. A write
+ * that has failed while it waited for a server is treated in the same way.
+ *
+ * dfuse first has the servers refuse any requests of such a write that are still on their way. The
+ * write may have stored only the first part of its data. If another thread was writing further on,
+ * the file now has a gap. dfuse therefore cuts the file: it removes what the killed writes have
+ * added beyond the gap. The offset of the cut is called `cell`, because a file is an array of
+ * one-byte cells.
+ *
+ * One job makes the cut for all killed writes of a file together. The dying process waits for it
+ * when it closes the file, and so does every request of this node that uses or changes the size.
  */
 #include <fcntl.h>
 #include <stdcountof.h>
@@ -21,7 +30,8 @@
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 
-/* The process cannot end before its close is answered. The cut goes on after this time. */
+/* A dying process cannot end before its close is answered, so the close waits at most CLOSE_S for
+ * the cut. The cut then continues in the background. */
 enum { CLOSE_S = 15, POLL_MS = 5 };
 
 void
@@ -98,6 +108,7 @@ writes_end(struct il_shared *segment)
 	return segment->writes + MIN(end, IL_WRITE_NR);
 }
 
+/* Return the name of the write if it was killed or has failed, and otherwise 0. */
 static uint64_t
 killed_name(const struct il_write *w)
 {
@@ -115,7 +126,7 @@ bypass_has_write(struct il_shared *segment, const struct node *n)
 	return false;
 }
 
-/* Those whose users may write an open file. Any of them may be NULL. */
+/* The segments that may have records of writes to one open file. Any of them may be NULL. */
 struct segments {
 	struct il_shared *v[3];
 };
@@ -133,7 +144,7 @@ segments_locked(const struct node *n)
 	return s;
 }
 
-/* Return the file's record after w, or with NULL its first. */
+/* Return the next record of a write to the file after w, or the first one if w is NULL. */
 static struct il_write *
 record_next_of(const struct segments *s, const struct node *n, struct il_write *w)
 {
@@ -179,7 +190,8 @@ struct cut {
 	struct il_write *records[IL_WRITE_NR];
 };
 
-/* The user of the segment can write anything into it, so the range is only what to ask about. */
+/* Add a killed write to the cut. The segment's user can put anything into a record, so its range is
+ * not trusted. It only says which part of the file to ask the servers about. */
 static void
 cut_add(struct cut *c, struct il_write *w, uint64_t name)
 {
@@ -208,7 +220,7 @@ cut_add(struct cut *c, struct il_write *w, uint64_t name)
 	c->skips |= skips;
 }
 
-/* Returns whether there are further killed writes. */
+/* Add the killed writes that the cut does not have yet. Returns whether there were any. */
 static bool
 cut_collect(struct cut *c)
 {
@@ -227,7 +239,7 @@ cut_collect(struct cut *c)
 	return c->nr > former_nr;
 }
 
-/* The threads of a process do not die at the same moment. */
+/* Wait for the other writes of the killed processes, whose threads do not all die at once. */
 static void
 siblings_await(struct cut *c)
 {
@@ -273,7 +285,8 @@ cut_make(struct cut *c)
 	return rc;
 }
 
-/* A successor of this dfuse finds the records that stay. */
+/* The job that cuts a file. If it fails because another dfuse is taking over, it leaves the records
+ * in place, and that dfuse finishes the cut. */
 static void
 cut_run(void *arg)
 {
@@ -352,7 +365,8 @@ cut_create_locked(struct node *n)
 	return NULL;
 }
 
-/* Cut the file if it has killed writes. Returns ETIMEDOUT or ECANCELED if that goes on. */
+/* Cut the file if it has killed writes, and wait for that. Returns ETIMEDOUT or ECANCELED if the
+ * wait ends first. The cut then continues. */
 static int
 cut_await(struct node *n, uint64_t until_ns)
 {
@@ -416,7 +430,9 @@ bypass_write_failed(struct handle *h)
 	cut_await(h->node, request_began_ns() + SECOND_NS);
 }
 
-/* Another thread may have closed the descriptor during a write, so no close would follow a kill. */
+/* Before the last handle of a library is released, wait for the writes that still run. Another
+ * thread may have closed the descriptor during a write. If the process were killed then, no further
+ * close would start the cut. */
 static void
 running_writes_await(struct handle *h)
 {
@@ -436,7 +452,8 @@ running_writes_await(struct handle *h)
 		}
 }
 
-/* The request of a killed program is cancelled unless it has a grace. */
+/* Return the time until which a close waits for a cut. The request is kept alive until then,
+ * although those of a killed program are normally cancelled. */
 static uint64_t
 close_end_ns(void)
 {
@@ -501,7 +518,8 @@ record_await(struct dfuse *d, const struct il_write *w, uint64_t until_ns)
 	node_forget(s.node, 1);
 }
 
-/* A dying process may close its lock file first. Guests do not write directly beside locks. */
+/* A dying process may close its lock file before the files that the lock protects. Only the owner's
+ * segment is searched, because guests do not write directly while the mount holds locks. */
 void
 bypass_killed_await(struct node *n, bool (*locks)(struct node *n, pid_t pid))
 {
@@ -515,7 +533,8 @@ bypass_killed_await(struct node *n, bool (*locks)(struct node *n, pid_t pid))
 			record_await(n->vol->d, w, UINT64_MAX);
 }
 
-/* The kernel releases the locks of fcntl() when the close has its answer. */
+/* The kernel releases the locks of fcntl() as soon as the close is answered, so the cuts must come
+ * first. */
 void
 bypass_killed_closing(fuse_req_t req)
 {

@@ -1,9 +1,13 @@
 /*
- * Files that go between the kernel's lookup and its next request.
+ * Handles a file that is removed or replaced during a system call, between the kernel's lookup of
+ * its name and the next request.
  *
- * dfuse then answers ESTALE, and the kernel repeats the system call once. A second ESTALE would
- * reach the program. For a while, every lookup of that name therefore keeps its file open, whoever
- * asks and in whichever directory.
+ * dfuse answers that request with ESTALE, and the kernel repeats the system call once. A second
+ * ESTALE would reach the program. The name therefore counts as "contested" for CONTESTED_S seconds.
+ * Every lookup of a contested name keeps the file open, so that it outlives a removal.
+ *
+ * dfuse remembers only a hash of the name, its "slot". This therefore applies to all callers, to
+ * that name in every directory, and to other names with the same slot.
  */
 #include "posix/fuse/names/gone.h"
 #include "posix/fuse/node.h"
@@ -30,8 +34,9 @@ name_contest(struct dfuse *d, uint16_t slot)
 	return ESTALE;
 }
 
-/* A name that is cached by time may be older than the call. Any other has led to n during the
- * call, so only a call that needs the contents of n has to begin again. */
+/* A name that the kernel caches for a fixed time may have been outdated before the system call
+ * began, so the call must be repeated. Any other name led to n at some moment of the call. That
+ * call is repeated only if it needs the contents of n. */
 int
 gone_error(struct node *n, int otherwise)
 {
@@ -47,7 +52,8 @@ gone_error(struct node *n, int otherwise)
 	return repeats || otherwise == ESTALE ? name_contest(vol->d, n->name_slot) : otherwise;
 }
 
-/* The kernel forgets a file without a name once no call uses it. One job waits for all lookups. */
+/* Wait until the kernel forgets the node, which it does for a removed file once no system call uses
+ * it. Only the job of the first lookup waits. Later lookups extend its time limit and return. */
 void
 contested_hold(struct node *n)
 {

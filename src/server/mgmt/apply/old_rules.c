@@ -1,6 +1,13 @@
 /*
- * Replays the commands of earlier releases by their old rules, and converts a state to the
- * present level (old_rules.h). apply/apply.c calls it while the state needs a conversion.
+ * Replays the commands of earlier releases by their old rules, and converts a state to the present
+ * level (old_rules.h). apply/apply.c calls it while the state needs a conversion.
+ *
+ * A feature is a bit that turns on a change of behavior. A level is the set of all features of one
+ * release (proto/feature.h). The system and each pool record their own features. A conversion
+ * raises both in one command (../conversion/README.md).
+ *
+ * Most functions named old_* wrap fn, which applies a command by the present rules. If old_lacks()
+ * says that the state predates a change, the wrapper prevents or undoes the effect of that change.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -16,10 +23,11 @@
 
 #define FEATURES_OF_LEVEL_8 0x3ffeffffffe770f1ull /* with all earlier ones */
 
-/* Further feature bits that ended a rule. Only this file asks for them. */
+/* The numbers of feature bits that only this file tests. Each name describes the behavior without
+ * the feature. */
 enum {
 	OLD_NO_LAPSED_HANDLES = 4, /* of a pool */
-	OLD_PLAIN_AGES = 12,       /* a step of the time made the results of clients older */
+	OLD_PLAIN_AGES = 12,       /* a jump of the clock aged clients' sessions in full */
 	OLD_NO_CHANGE_TIME = 17,   /* nothing recorded when users last changed something */
 	OLD_NO_JOBS = 44,
 };
@@ -86,7 +94,8 @@ s3_keys_protect(struct state *st)
 	}
 }
 
-/* Level 8 records the order of a pool's tables, which until then followed from its ranks. */
+/* From level 8 on, a pool records whether its placement tables order the ranks by node. Before
+ * that, they did so whenever the pool had one rank on each node. */
 static void
 rows_record(const struct state *st, struct st_pool *pool, uint64_t gained)
 {
@@ -94,7 +103,8 @@ rows_record(const struct state *st, struct st_pool *pool, uint64_t gained)
 		pool->rows_by_node = state_has_one_rank_per_node(st, pool);
 }
 
-/* The pool's handles end, so that no paused older client can go on. */
+/* Give a pool the features. Its handles are closed and its capabilities revoked, so that a client
+ * of an older release cannot go on after a pause. */
 static void
 pool_convert(struct state *st, struct st_pool *pool, uint64_t features)
 {
@@ -179,8 +189,9 @@ old_sys_upgrade(struct ap *a, int (*fn)(struct ap *a))
 	return fn(a);
 }
 
-/* Upgrade or convert the system to level 10 or later. That level begins to record the key. A system
- * that has it keeps its record, so that a new key still closes the handles that remain. */
+/* Upgrade or convert the system to level 10 or later. From level 10 on, the state has a hash of the
+ * system key (key_check), and a change of that key closes all handles. An existing hash is not
+ * overwritten here, because the service would then miss such a change. */
 static int
 sys_upgrade_to_10(struct ap *a, int (*fn)(struct ap *a))
 {
@@ -195,7 +206,8 @@ sys_upgrade_to_10(struct ap *a, int (*fn)(struct ap *a))
 	return 0;
 }
 
-/* An upgrade that ended below level 8 began no renewal. */
+/* Formerly, an upgrade to a level below 8 only enabled features. It began no renewal, which is a
+ * rebuild to a new placement (cluster/map/README.md). */
 static int
 old_pool_upgrade(struct ap *a, int (*fn)(struct ap *a))
 {
@@ -215,7 +227,8 @@ old_pool_upgrade(struct ap *a, int (*fn)(struct ap *a))
 	return 0;
 }
 
-/* Formerly, the first rank got the id of the first replica back whenever it joined. */
+/* Formerly, deleting the system's first replica did not clear boot_uri. The rank at that address
+ * therefore got the replica's Raft id back whenever it joined. */
 static int
 old_replica_del(struct ap *a, int (*fn)(struct ap *a))
 {
@@ -244,8 +257,8 @@ old_pool_connect(struct ap *a, int (*fn)(struct ap *a))
 	return rc;
 }
 
-/* Formerly, a disconnect failed while containers were open, and a reader's close changed no
- * time. */
+/* Formerly, a disconnect failed while containers were open, and closing a read-only handle did not
+ * update the container's times. */
 static int
 old_close(struct ap *a, int (*fn)(struct ap *a))
 {
@@ -263,7 +276,7 @@ old_close(struct ap *a, int (*fn)(struct ap *a))
 	return fn(a);
 }
 
-/* Formerly, the engines were not told of a new space_rb. */
+/* Formerly, the engines were not told of a change of space_rb, the space reserved for rebuilds. */
 static int
 old_pool_prop_set(struct ap *a, int (*fn)(struct ap *a))
 {

@@ -1,8 +1,13 @@
 /*
- * Gives a rollback exclusive use of its container (proto/rollback.h). One command refuses or evicts
- * the other handles, and flags the container. The reply waits until no engine accepts their
- * capabilities. The same kind of command removes the flag, so nobody can accept the mixed state
- * while a rollback still runs.
+ * Gives a rollback to a snapshot exclusive use of its container (proto/rollback.h).
+ *
+ * One command sets PROP_CO_ROLLBACK, which keeps others from opening the container's present state.
+ * If other handles use that state, the command fails, or with `force` evicts them. The reply waits
+ * until no engine accepts their capabilities.
+ *
+ * The same command with epoch 0 clears the property, and treats other handles in the same way.
+ * Nobody can therefore reopen a half-restored container for use while a rollback is still changing
+ * it.
  */
 #include "proto/msg.h"
 #include "server/mgmt/history/history.h"
@@ -53,7 +58,7 @@ ms_rollback_sessions_end(struct mgmt *mgmt, const struct st_handle *h)
 
 	if (!may_roll_back(h))
 		return -DER_NO_PERM;
-	/* Only a rollback that has flagged the container may ask for this. */
+	/* Only a rollback that has set PROP_CO_ROLLBACK may end the container's sessions. */
 	if (cont_rollback_epoch(h->cont) == 0)
 		return -DER_NOTSUPPORTED;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSIONS_END);
