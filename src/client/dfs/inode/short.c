@@ -1,4 +1,7 @@
-/* Only the first attempt of a change punches the array. After any refusal the file gets an orphan.
+/*
+ * Punches the array of a short file in the transaction that removes the file's last name, so that
+ * no orphan is needed (short.h). Only the first attempt of that transaction does so. If the servers
+ * refuse it, the next attempt makes the file an orphan.
  */
 #include "client/dfs/inode/short.h"
 
@@ -24,7 +27,9 @@ size_last_seen(dfs_t *dfs, daos_obj_id_t oid)
 	return size;
 }
 
-/* The directory's group decides, and waits for the array's, which must be no easier to lose. */
+/* Tell whether the object classes allow one transaction for the entry and the array. The
+ * directory's group decides its outcome, and has to wait for the array's group. The array must
+ * therefore tolerate at least as many failures as the directory. */
 static bool
 classes_fit(daos_obj_id_t dir, daos_obj_id_t array)
 {
@@ -33,8 +38,15 @@ classes_fit(daos_obj_id_t dir, daos_obj_id_t array)
 	return failures > 0 && class_failures(daos_obj_id2class(array)) >= failures;
 }
 
-/* The servers refuse a size that is too low, and an unknown one costs a query. Punching the array
- * on all members instead costs at most one more flush where they have up to two data cells. */
+/*
+ * Guess the array's size, which determines the members that get the punch. The servers refuse a
+ * guess that is too low, and DC_SIZE_UNKNOWN costs a query.
+ *
+ * If the removal has already wasted a request on the guess that the file is small, and the mount is
+ * not a daemon's (dfs_serve()), this avoids the query by returning the largest short size. The
+ * punch then goes to all members. With at most two data members, that costs at most one more disk
+ * flush.
+ */
 static daos_size_t
 size_guess(dfs_t *dfs, const struct name_change *nc, const struct dfs_entry *e)
 {

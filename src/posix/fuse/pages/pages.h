@@ -1,4 +1,13 @@
-/* The kernel's pages of a file, and its size of the file. README.md has the rule. */
+/*
+ * The functions that keep the kernel's cached pages of a file, and the size that the kernel has for
+ * it, in step with the servers. README.md explains the rules, and terms such as load, raise and
+ * watch.
+ *
+ * A struct node is an inode of this mount, whereas "this node" and "another node" are machines. The
+ * caller of a function that ends in _locked holds node_lock(). The running request is the FUSE
+ * request that the caller serves. A successor is a dfuse process that has taken the mount over from
+ * an earlier one.
+ */
 #ifndef POSIX_FUSE_PAGES_H
 #define POSIX_FUSE_PAGES_H
 
@@ -22,24 +31,27 @@ enum refresh_for {
 	FOR_MAPPING, /* both matter, and the answer has no size */
 };
 
-/* Return what the mount knows, if it has asked the servers at asked_ns. */
+/* Return the state that the mount remembers, without a request. asked_ns is when the mount last
+ * asked the servers. */
 struct file_state file_state_known(struct node *n, uint64_t asked_ns);
-/* Are the pages of the data that the mount knows? */
+/* Do the kernel's pages belong to the version of the file that the mount knows? */
 bool pages_are_good_locked(struct node *n);
 /* Return the generation of the file's read delegation, or 0. A small file has none of its own. */
 uint64_t pages_generation(struct node *n, bool obtain);
 /* Call before an answer with attributes. A new time changes the version without ending a watch, and
  * would otherwise cost the pages much later. */
 void pages_version_follow_locked(struct node *n);
-/* With cache times: is the file unchanged, and are its pages within the time for data? The caller
- * drops them otherwise. */
+/* For a container that sets cache times: is the file unchanged, and are its pages younger than the
+ * cache time for data? The caller drops them otherwise. */
 bool pages_still_good(struct node *n);
 /* Make the next refresh drop the pages of an open file, because they may differ from it. */
 void pages_distrust(struct node *n);
 void pages_distrust_locked(struct node *n);
-/* notify_range(), without keeping the kernel from taking a smaller size. */
+/* Drop a range of pages with notify_range(). If the file has shrunk, first let the kernel apply the
+ * smaller size, which the notification would make it ignore. */
 int pages_evict(struct node *n, off_t off, off_t len);
-/* Bring the kernel up to that state, or to a newer one that replaces *state. */
+/* Update the kernel's pages and size to *state. If this finds a newer state, it uses that one and
+ * stores it in *state. */
 int pages_refresh(struct node *n, struct file_state *state, enum refresh_for purpose);
 /* Raise the kernel's size after the running request has made an open file at least this long. */
 int pages_extend(struct node *n, uint64_t size);
@@ -58,7 +70,8 @@ bool has_grown_locked(const struct node *n, uint64_t end, uint64_t asked_ns);
 void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 /* Is a write() under way, or may the kernel still have to apply the answer to one? */
 bool is_being_written_locked(const struct opened *o);
-/* The same for an answer with attributes to another thread than the requesting one. */
+/* May the kernel still have to apply an answer with attributes that another thread has asked
+ * for? */
 bool has_other_askers_locked(const struct opened *o);
 /* Has the kernel's size been too large, and has no write shown it right since? */
 bool has_shrunk_locked(const struct opened *o);
@@ -78,27 +91,30 @@ void size_fall_await(struct node *n);
 /* Raise the size of an open file. The caller has dropped the last page since it learned the size.
  * EAGAIN: the file was truncated after asked_ns. */
 int size_raise(struct node *n, uint64_t size, uint64_t asked_ns);
-/* Prepare an answer with *size, which may change unless it is shown to a program. Returns whether
- * the kernel may keep the attributes. */
+/* Prepare an answer with attributes. `shown` says that a program will see *size; otherwise this may
+ * replace it with the newest known size. Returns whether the kernel may cache the attributes. */
 bool size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown);
 /* Begin and end a request whose answer sets the size whatever has happened meanwhile. The first
  * returns the argument of the second. */
 struct node *size_set_begin(struct node *n);
 void size_set_end(struct node *n);
-/* The same for an open file whose size nobody is raising. */
+/* Like size_set_begin(), for an open file whose size nobody is raising. */
 struct node *size_set_begin_locked(struct node *n);
-/* Wait, with the lock released, until the kernel has applied those answers. */
+/* Wait, with the lock released, until the kernel has applied the answers of all requests that have
+ * called size_set_begin(). */
 int setters_await_locked(struct node *n);
-/* The same, and for lower.c too. The caller's request must not hold the lock of a page. */
+/* The same, and also wait for the jobs that lower the size. The caller's request must not hold the
+ * lock of a page. */
 int size_await_locked(struct node *n);
 /* Wait, with the lock released, until *nr is 0 or a second has passed. No result may depend on
  * which it was. */
 void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
-/* Record the size in the answer to such a request. */
+/* Record the size in the answer to a request that has called size_set_begin(). */
 void size_set(struct node *n, uint64_t size);
 /* Record a write of len bytes that the kernel believes to be at off, and that went to `at`. */
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
-/* Enclose the request of a write(), and announce a longer size in that of fallocate(). */
+/* Call the first two before and after the request of a write(). The third announces the longer size
+ * of an fallocate(). */
 void size_write_begin_locked(struct opened *o);
 void size_write_end_locked(struct opened *o);
 void size_extension_begin_locked(struct node *n, uint64_t size);
@@ -109,8 +125,8 @@ struct node *size_write_after_fall_locked(struct node *n, bool is_direct, uint64
 struct node *size_leave_to_answer_locked(struct node *n, uint64_t size, bool is_alone);
 /* Record the kernel's size and the file's, if a successor knows neither. Returns whether it has. */
 bool size_inherit_locked(struct node *n, uint64_t kernels_size, uint64_t size);
-/* Record the size that the kernel had at probed_ns or later. Returns whether that is small
- * enough. */
+/* Record the size that the kernel had at probed_ns or later. Returns whether it is at most the
+ * newest known size of the file. */
 bool size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns);
 /* Enclose a notification about the pages of an open file. */
 void size_notification_begin(struct node *n);
@@ -118,11 +134,12 @@ void size_notification_end(struct node *n);
 bool is_notifying(const struct opened *o);
 /* May a notification or an answer with attributes have dropped pages since then? */
 bool may_have_dropped_since_locked(const struct opened *o, uint64_t ns);
-/* Call before a notification about its attributes. */
+/* Call before a notification about the attributes of an open file. */
 void size_note_overtaken(struct opened *o);
 /* Call after a notification about a node has been sent. */
 void size_note_notified(struct node *n);
-/* Will the kernel ignore the answer to the running request because of one? */
+/* Will the kernel ignore the answer to the running request because a notification has overtaken
+ * it? */
 bool is_overtaken_locked(const struct opened *o);
 /* Call before an answer with attributes that alone can lower the kernel's size. EINTR: a seek to
  * the end might get the old size. */
@@ -152,8 +169,9 @@ enum write_event {
 enum { TRUNCATION_WANTED = -1 };
 
 void write_event_note(const struct node *n, enum write_event event);
-/* Find out whether a program has asked for a truncation through a handle. 0: that is in doubt, but
- * the file has the size now. After EINTR, the kernel needs *ret_state if its asked_ns is set. */
+/* Tell a program's ftruncate() from the truncation that the kernel sends after a failed write.
+ * Returns TRUNCATION_WANTED if the caller must truncate, and 0 if the file has that size now
+ * without a truncation. After EINTR, the kernel needs *ret_state if its asked_ns is set. */
 int truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state);
 
 /* --- zeroing.c --- */
@@ -176,7 +194,7 @@ int reload_note_locked(struct node *n, const struct page_io *load);
 void reloads_note_writer(struct node *n);
 /* May the cache have pages that lack the data of this write through it? */
 bool may_be_reloaded_locked(const struct opened *o, const struct page_io *write);
-/* Call before the answer to each such write. */
+/* Call before the answer to each write through the cache. */
 void reloads_forget_locked(struct opened *o);
 
 /* --- lower.c --- */
@@ -196,15 +214,17 @@ bool size_lower_is_due_locked(const struct node *n);
 /* Is a job lowering the size? The second also counts one that has done so at ns or later. */
 bool is_lowering_locked(const struct opened *o);
 bool was_lowered_since_locked(const struct opened *o, uint64_t ns);
-/* Tell those jobs of a new size. */
+/* Tell the jobs that lower the size that the file has a new one. */
 void lowering_note_shrunk_locked(struct opened *o, uint64_t size);
 void lowering_note_grown_locked(struct opened *o, uint64_t size);
-/* Wait as in none_await_locked(): for those jobs, or for the loads that writes keep disturbing. */
+/* Wait as in none_await_locked(): for the jobs that lower the size, or for the loads that writes
+ * keep disturbing. */
 void lowerings_outlast_locked(struct node *n);
 void starved_loads_await_locked(struct node *n);
 /* Wait, with the lock released, while a thread that lowers the size only lacks a processor. */
 int lowerings_await_locked(struct node *n);
-/* Answer a request for attributes if one of those two has caused it. */
+/* Answer a request for attributes if dfuse itself has caused it, in size_lower() or
+ * size_lower_for_load_locked(). Returns false if the caller has to answer. */
 bool size_lower_answer(fuse_req_t req, struct node *n);
 /* Wait until the present holder has released the lock of an open file. The thread tid may have a
  * descriptor of it. ENOENT: dfuse cannot reach the file. Other errors: the wait has ended early. */
@@ -259,7 +279,8 @@ int outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len)
 int cache_change_record(struct handle *h, off_t off, const char *data, size_t len);
 /* Store the changes in the first len bytes of a writeback. EIO: it cannot tell them for a page. */
 int writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off);
-/* Return EIO if that has happened since the last call of either function. */
+/* Return EIO if writeback_store() has failed in that way since this handle last called either of
+ * these two functions. */
 int conflict_report(struct handle *h);
 void conflicts_forget_locked(struct handle *h);
 /* Let conflict_report() also tell of a failed writeback whose error no program has got. */
@@ -282,7 +303,8 @@ void writeback_tell_begin(struct node *n, struct writeback_tell *tell, struct de
 void writeback_tell_end(struct node *n, struct writeback_tell *tell);
 /* Wait until other nodes have followed the writebacks so far. */
 int writeback_tells_await(struct node *n);
-/* Wait for them without their result. They may move a small file, which a release could free. */
+/* Wait for the same, but ignore errors. Telling other nodes may move a small file to its array,
+ * which a release could free. */
 void writeback_tells_outlast(struct node *n);
 
 /* --- told.c --- */
@@ -310,13 +332,15 @@ bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint
 int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
 /* The same, but wait for all that are not being loaded. */
 int pages_store_and_drop(struct node *n, struct deleg_range range);
-/* Like the first, but wait for no load, because the servers may be away. It is repeated. */
+/* Like pages_drop_range(), but wait for no load, because the servers may be away. The caller has to
+ * repeat the call for the pages that were being loaded. */
 int pages_drop_loaded(struct node *n, struct deleg_range range);
 /* Let mappings reach the present end of the file. in_load: the running request has locked pages. */
 void size_follow(struct node *n, bool in_load);
 /* The same for an extension right after a truncation of this node. */
 void size_follow_cut(struct node *n, uint64_t size);
-/* Both wait for a raise. Call this when one ends, or a request begins that may hold it up. */
+/* size_follow() and size_follow_cut() may wait for a raise. Call this to wake them when a raise
+ * ends, or when a request begins that may hold it up. */
 void growth_waiters_wake_locked(const struct opened *o);
 
 /* --- exclusive.c --- */
@@ -325,7 +349,8 @@ void growth_waiters_wake_locked(const struct opened *o);
 bool exclusive_admit(struct node *n, struct deleg_range range);
 /* Make the pages of a writeback exclusive, and wait until other nodes have dropped them. */
 int exclusive_announce(struct node *n, struct deleg_range range);
-/* Record a truncation of this node, which may have ended that. */
+/* Record a truncation by this node, after which the pages that it has announced may no longer be
+ * exclusive. */
 void exclusive_note_truncated_locked(struct opened *o);
 /* Does a load wait for other nodes? */
 bool exclusive_is_taking_locked(const struct opened *o);
@@ -337,7 +362,7 @@ void exclusive_loaded(struct node *n, const struct page_io *load);
 void exclusive_join(struct node *n, bool has_pages);
 /* Record another node's change or take, before its pages are dropped. */
 void exclusive_hear(struct node *n, struct deleg_range range, uint64_t number);
-/* Record that the file had exclusive pages after that event. */
+/* Record that the file had exclusive pages after the change or take with this number. */
 void exclusive_suspect_locked(struct node *n, uint64_t number);
 /* Store and drop the pages that another node is taking. Returns whether one was dirty. */
 bool exclusive_give_up(struct node *n, struct deleg_range range);
@@ -376,8 +401,8 @@ struct dfs_watch *mapping_watch(const struct opened *o);
 void mapping_fill_locked(struct node *n);
 /* Record that the pages may differ from the file. */
 void mapping_distrust_locked(struct node *n);
-/* Record that the data that dfuse has fetched so far may be old. The second returns when that or a
- * lock has last happened. */
+/* Record that the data that dfuse has fetched so far may be outdated. mapping_changed_ns() returns
+ * the time of the last such call or of the mount's last file lock, whichever is later. */
 void mapping_note_change(struct node *n);
 uint64_t mapping_changed_ns(const struct node *n);
 /* Call before each attempt of a load. */
@@ -385,7 +410,8 @@ void mapping_cover(struct node *n, struct page_io *load);
 /* Call before the answer to an open, whose handle can use the pages of earlier ones. */
 void mapping_open(struct node *n);
 void mapping_written_locked(struct node *n, off_t off, size_t len);
-/* Call at fsync(). Without a watch, that ends the node's turn with its writable mappings. */
+/* Call at fsync(). If the file may be mapped for writing and no watch covers it, this drops pages,
+ * so that the mapping loads them again. */
 int mapping_synced(struct node *n);
 /* Move the watch to the page delegation, and a small file to its array. False: it has failed. */
 bool mapping_watch_pages(struct node *n);
@@ -396,8 +422,8 @@ int pages_discard(struct node *n);
 void mapping_track_locked(struct node *n, bool again);
 /* Call after a change of this mount, which may have moved a small file. */
 void mapping_follow_locked(struct node *n);
-/* Call after that, and before the answer to a change of the file's names. A small file that has
- * lost its watch loses its pages too. */
+/* Call after mapping_follow_locked(), and before the answer to a change of the file's names. A
+ * small file that has lost its watch loses its pages too. */
 void mapping_moved(struct node *n);
 /* This is dfs_host.watch_ended. */
 void mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing);
@@ -423,7 +449,8 @@ int mapping_write_back(struct node *n);
 void flush_note_error(struct node *n, int rc, bool fails_unlock);
 /* Call before the answer to a close() of the handle, and before its end. */
 void flush_descriptor_end(struct handle *h);
-/* Answer an open request if that has caused it. Its handle is 0. */
+/* Answer an open request if dfuse's own flush of a mapping has caused it. The file handle in that
+ * answer is 0. Returns false if the caller has to answer. */
 bool flush_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi);
 
 /* --- mapped_read.c --- */

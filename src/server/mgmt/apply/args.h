@@ -66,10 +66,11 @@ CMD_ARG(init_args, number, uint64_t, raft_id, MS_CMD_INIT);
 CMD_ARG(replica_add_args, number, uint64_t, raft_id, MS_CMD_REPLICA_ADD);
 CMD_ARG(replica_del_args, number, uint64_t, raft_id, MS_CMD_REPLICA_DEL);
 CMD_ARG(rank_state_args, state, enum sys_rank_state, state, MS_CMD_RANK_STATE);
-/* The first epoch that the rank may have missed, and whether that is an estimate. A join has one
- * only if the rank has restarted without being marked down. */
+/* lacks_from is the first epoch whose writes the rank may have missed, and `unsure` says that it is
+ * an estimate. MS_CMD_JOIN has that epoch only if the rank has restarted without being marked
+ * down. */
 CMD_ARGS(rank_absence_args, uint64_t, lacks_from, bool, unsure, MS_CMD_RANK_DOWN, MS_CMD_JOIN);
-/* The reverted storage has the writes up to this epoch. */
+/* A rank has come back with an older copy of its storage, which has the writes up to this epoch. */
 CMD_ARGS(storage_outdated_args, uint64_t, epoch, enum mark_flags, flags, MS_CMD_STORAGE_OUTDATED);
 CMD_ARG(storage_accept_args, state, enum mark_flags, flags, MS_CMD_STORAGE_ACCEPT);
 
@@ -77,24 +78,33 @@ CMD_ARG(storage_accept_args, state, enum mark_flags, flags, MS_CMD_STORAGE_ACCEP
 
 /* The resync began in the map version up_ver. */
 CMD_ARGS(caught_up_args, uint32_t, up_ver, enum resync_report, report, MS_CMD_CAUGHT_UP);
+/* The target has lost its data of the pool, and starts again empty. */
 CMD_ARG(target_anew_args, number, uint32_t, index, MS_CMD_TARGET_ANEW);
 CMD_ARGS(target_failed_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_FAILED);
 CMD_ARGS(target_device_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_OUT,
 	 MS_CMD_TARGET_BACK);
-/* The command applies to the targets that went down up to down_by_ms. */
+/* Rebuild the data of the targets that went down at or before down_by_ms. They leave the pool,
+ * unless the command asks for an interim rebuild (server/rebuild/README.md). */
 CMD_ARGS(targets_leave_args, uint64_t, down_by_ms, bool, interim, MS_CMD_TARGETS_LEAVE);
-/* MS_CMD_ABSENCE_CONFIRM has two forms. It has the second one if the epoch is not 0. */
+/* MS_CMD_ABSENCE_CONFIRM does one of two things. With an epoch of 0, it lets the groups that
+ * tolerate this many failures write without their absent members. */
 CMD_ARG(absence_confirm_args, state, uint32_t, tolerated, MS_CMD_ABSENCE_CONFIRM);
+/* With any other epoch, it makes the resyncs of the targets that are down begin before that
+ * epoch. */
 CMD_ARGS(absence_cover_args, uint64_t, epoch, enum absence_cover, how, MS_CMD_ABSENCE_CONFIRM);
+/* The checker has made lost groups usable again at this epoch. `scopes` has a bit for each enum
+ * reset_scope that it has reset, and is 0 in MS_CMD_LOSS_PROGRAMS. */
 CMD_ARGS(loss_reset_args, uint64_t, epoch, uint32_t, scopes, MS_CMD_LOSS_RESET,
 	 MS_CMD_LOSS_PROGRAMS);
+/* The index, among the container's losses, of the one whose parted_groups the command adds to. */
 CMD_ARG(loss_parted_args, number, uint64_t, loss_idx, MS_CMD_LOSS_PARTED);
 
 /* --- containers --- */
 
 /* With discard, the container is not kept for an undelete. */
 CMD_ARG(cont_destroy_args, state, bool, discard, MS_CMD_CONT_DESTROY);
-/* The container's revoked_at tells one destruction of it from the next. */
+/* A destroyed container that was kept. It may have been undeleted and destroyed again, so
+ * revoked_at identifies the destruction that the command is meant for. */
 CMD_ARG(cont_kept_args, number, uint64_t, revoked_at, MS_CMD_CONT_UNDELETE, MS_CMD_CONT_PURGE);
 CMD_ARG(cont_forget_args, number, uint64_t, ended_before_ms, MS_CMD_CONT_FORGET);
 CMD_ARG(alloc_oids_args, number, uint64_t, oid_nr, MS_CMD_CONT_ALLOC_OIDS);

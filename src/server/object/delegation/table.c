@@ -1,4 +1,15 @@
-/* The table of delegations: in memory, and bounded. */
+/*
+ * A target's table of delegations, which is in memory and bounded. table.h has the structures.
+ *
+ * A domain is the table's part for one container. It has a record for each object for which a
+ * delegation was asked, and a holder for each session that has delegations. A struct deleg links
+ * one holder to one record.
+ *
+ * A record without delegations is unheld. It stays until its room is needed, because its version
+ * can still confirm a client's cached copy. A holder's era changes whenever the target ends
+ * delegations that the holder has not released. Versions and eras come from one counter, which
+ * starts at a random value, so those from before a restart do not match.
+ */
 #define LOG_FACILITY "object"
 
 #include "server/object/delegation/table.h"
@@ -42,7 +53,7 @@ record_free(struct obj_delegs *t, struct record *r)
 	free(r);
 }
 
-/* No version that the target has given so far confirms a copy any more. */
+/* Give the record a new version, such that no earlier one confirms a client's cached copy. */
 static void
 record_outdate(struct obj_delegs *t, struct record *r)
 {
@@ -119,7 +130,8 @@ record_changed(struct obj_delegs *t, struct record *r, uint64_t session)
 	r->version = ++t->counter;
 }
 
-/* Most homes have no reader while their files are written. */
+/* Most homes have no reader while their files are written, so the versions of single files are
+ * allocated only after a mount has asked for a delegation. */
 void
 home_changed(struct obj_delegs *t, struct record *r, uint64_t key, uint64_t session)
 {
@@ -228,7 +240,8 @@ deleg_release(struct obj_delegs *t, struct deleg *deleg)
 	holder_put(t, h);
 }
 
-/* A holder tells the target of the files that it has open only before it releases. */
+/* Replace a delegation that ends without a release by an open delegation of all its files. A holder
+ * reports its open files only just before it releases, so any of them may be open. */
 static void
 opens_keep(struct obj_delegs *t, const struct deleg *deleg, uint64_t now_ns)
 {
@@ -395,7 +408,8 @@ deleg_add(struct obj_delegs *t, struct record *r, uint64_t session, uint64_t now
 
 /* --- domains --- */
 
-/* The objects may be changed without this target. */
+/* Outdate all records of a domain and free the unheld ones, because their objects may change
+ * without this target seeing it. */
 static void
 versions_outdate(struct obj_delegs *t, struct domain *d)
 {
@@ -410,7 +424,8 @@ versions_outdate(struct obj_delegs *t, struct domain *d)
 	}
 }
 
-/* With opens_ns, the open and write delegations of files stay. */
+/* End the delegations of a domain. If opens_ns is 0, all of them end. Otherwise it is the present
+ * time: the open and write delegations of files stay, and the others become open delegations. */
 static void
 domain_clear(struct obj_delegs *t, struct domain *d, uint64_t opens_ns)
 {
@@ -441,7 +456,8 @@ domain_free(struct obj_delegs *t, struct domain *d)
 	free(d);
 }
 
-/* The first member may be about to return, and writers then ask only that. */
+/* Recall what this target has granted in place of a home's first member while that was down. A new
+ * map may bring the first member back, and writers would then recall delegations only there. */
 static void
 interim_homes_recall(struct obj_delegs *t, struct domain *d)
 {
@@ -459,8 +475,10 @@ interim_homes_recall(struct obj_delegs *t, struct domain *d)
 	}
 }
 
-/* A target has seen every change of its shards for as long as they stay and it is in service, so
- * the coming and going of others leaves its table right. */
+/* Adapt a domain to a new pool map. A target sees every change of its shards as long as it keeps
+ * them and stays in service, so its table remains valid when other targets come and go. `own` packs
+ * this target's state and the map version of its last return into one number, to detect a change of
+ * either. */
 static void
 domain_update(struct obj_svc *svc, struct domain *d, struct pool_shard *pool)
 {
