@@ -1,4 +1,7 @@
-/* daos filesystem query: what a mount has been asked to do, and where the time went. */
+/*
+ * daos filesystem query: the table of the calls that a mount has served, and of the time that they
+ * took.
+ */
 #include <inttypes.h>
 #include <stdcountof.h>
 

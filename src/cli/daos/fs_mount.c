@@ -81,7 +81,8 @@ owner_find(const char *path, unsigned *ret_uid, unsigned *ret_gid)
 	return found;
 }
 
-/* The kernel keeps even root out of a user's mount, so root becomes that user for good. */
+/* Ask a mount a question with getxattr(). The kernel keeps even root out of a user's mount, so root
+ * then becomes that user for the rest of the process. */
 static ssize_t
 mount_ask(const char *path, const char *name, void *value, size_t size)
 {

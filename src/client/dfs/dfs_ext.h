@@ -1,6 +1,7 @@
 /*
  * What libdfs exports for dfuse, the interception libraries and the daos command, beyond
- * <daos_fs.h>.
+ * <daos_fs.h>. dfs_types.h defines the terms, such as orphan, helper and delayer. Results are errno
+ * values.
  *
  * An object that was looked up with O_PATH only names a file. It costs the servers nothing, and
  * does not keep the file from being freed.
@@ -16,13 +17,15 @@
 
 /* dfs_mount() in the mode that the container was made for. */
 int dfs_mount_as_made(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **dfs);
-/* Declare that the caller's contexts never stop running, so calls need not wait for files to be
- * freed. The caller stores the times of the directories that it changes (dfs_dir_store_time()). */
+/* Declare that the caller's event loops never stop running, as in dfuse. Files are then freed in
+ * the background, and calls do not wait for that. The caller stores the times of the directories
+ * that it changes (dfs_dir_store_time()). */
 void dfs_serve(dfs_t *dfs);
 /* Declare that the caller helps a dfuse, which writes the time stamps of directories and frees
  * files. */
 void dfs_help(dfs_t *dfs);
-/* Free the files that have no name and that nobody has open. *ret_waiting: some are left. */
+/* Free the files that have no name and that nobody has open. *ret_waiting tells whether some could
+ * not be freed yet. */
 int dfs_sweep(dfs_t *dfs, bool *ret_waiting);
 /* The same for the files that this mount has removed, and now and then for those of dead clients.
  * One thread calls it at a time. Returns whether it has to be called again. */
@@ -73,7 +76,8 @@ struct dfs_new {
 	const char *target; /* of a symbolic link */
 	dev_t device;
 	daos_obj_id_t *chosen_oid; /* if not NULL, it gets the id before the name can appear */
-	uint64_t delayer; /* not 0: the session in which it delays writes until dfs_delay_end() */
+	/* Not 0: the mount delays the file's writes in this session, until dfs_delay_end(). */
+	uint64_t delayer;
 };
 
 /* Create a name exclusively. A regular file is open afterwards. */
@@ -125,11 +129,12 @@ int dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr);
 
 struct dfs_known {
 	struct dfs_entry e;
-	uint64_t version;     /* changes whenever the data does */
-	uint64_t sure_ns;     /* when the inode last had its name for certain */
-	uint64_t strayed_ns;  /* when it was found with another name, owner or mode than expected */
-	uint64_t changed_ns;  /* directories: the time of the last change of a name */
-	uint64_t generation;  /* files with an array: the dfs_obj_cover() of version, or 0 */
+	uint64_t version;    /* changes whenever the data does */
+	uint64_t sure_ns;    /* when the inode last had its name for certain */
+	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
+	uint64_t changed_ns; /* directories: the time of the last change of a name */
+	/* Files with an array: the result of dfs_obj_cover() when version was read, or 0. */
+	uint64_t generation;
 	daos_obj_id_t parent; /* zero: none, or not known */
 	bool linked;          /* it may have several names */
 	bool gone;            /* it has no name */
@@ -142,8 +147,9 @@ int dfs_obj_parent(dfs_obj_t *obj, dfs_obj_t **ret_parent, char name[DFS_MAX_NAM
 int dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob);
 /* Does this read-only mount end the file at a hole that a dead delayer has left? */
 bool dfs_obj_hides_holes(const dfs_obj_t *obj);
-/* Let such processes write an open file until *ret_until_ns (monotonic). They have to call again
- * before they return from a write that ends later. 0: they may begin no further write. */
+/* Let helpers write an open file under this mount's write delegation, until *ret_until_ns
+ * (monotonic). They have to ask again before they return from a write that ends later. If that time
+ * is 0, they may begin no further write. */
 int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
 /* Let the file's time follow its array again, before they write. If they changed the entry
  * themselves, that would recall the mount's delegation of the directory. */
@@ -153,7 +159,7 @@ void dfs_obj_lend_end(dfs_obj_t *obj);
 int dfs_obj_prepare_array(dfs_obj_t *obj);
 /* Record that a helper has written an open file. */
 void dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns);
-/* Is an access ACL no more than these permission bits? */
+/* Does an access ACL say no more than a mode can? If so, *ret_mode gets the permission bits. */
 bool dfs_acl_is_mode(const void *acl, size_t len, mode_t *ret_mode);
 struct dfs_user {
 	uid_t uid;
@@ -166,8 +172,7 @@ bool dfs_acl_grants(const void *acl, size_t len, gid_t file_gid, int access,
 
 /* --- open files --- */
 
-/* Open a regular file that obj names, and read its inode, size and, if it is small, data. ENOENT:
- * the file is gone. */
+/* How much dfs_reopen() has to ask the servers. */
 enum dfs_reopen {
 	DFS_REOPEN_READ,
 	DFS_REOPEN_KNOWN,   /* the caller has just read the inode */
@@ -175,6 +180,8 @@ enum dfs_reopen {
 	DFS_REOPEN_LOCAL,   /* without a request; the caller has it open */
 	DFS_REOPEN_EXECUTE, /* as DFS_REOPEN_READ, with dfs_obj_execute() in the same round trip */
 };
+/* Open a regular file that obj names, and read its inode, its size and, if it is small, its data.
+ * ENOENT: the file is gone. */
 int dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj);
 /* Read the inode alone. */
 int dfs_obj_check(dfs_obj_t *obj);
@@ -182,10 +189,11 @@ int dfs_obj_check(dfs_obj_t *obj);
 int dfs_obj_measure(dfs_obj_t *obj);
 /* Renew the open delegation of a file if that is due. */
 int dfs_obj_renew(dfs_obj_t *obj);
-/* Tell the servers of the files that were closed. Returns whether that has to be repeated.
- * *ret_orphans: dfs_orphans_tend() has new work. */
+/* Tell the servers of the files that were closed. Returns whether the call has to be repeated.
+ * *ret_orphans is set if dfs_orphans_tend() has new work. */
 bool dfs_closings_send(dfs_t *dfs, bool *ret_orphans);
-/* Do what is left to do for the writes so far when a descriptor is closed. */
+/* Call when a descriptor is closed. It stores the time of the writes so far, if the file needs that
+ * (attr/file_times.c). */
 int dfs_obj_flush(dfs_obj_t *obj);
 /* Read a small file from the copy that was made at most max_age_ns ago. False if there is none. */
 bool dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t max_age_ns,
@@ -218,7 +226,7 @@ struct dfs_range_lock {
 	uint64_t first, last; /* bytes */
 	uint32_t pid;
 	bool exclusive;
-	bool is_flock; /* flock() and fcntl() locks do not meet */
+	bool is_flock; /* flock() and fcntl() locks never conflict with each other */
 	bool closing;  /* its descriptor may have been closed; the holder will soon know */
 	bool kept;     /* its mount grants it to programs, and gives it back on demand */
 };
@@ -226,7 +234,7 @@ struct dfs_locks {
 	uint64_t session; /* dc_session_get() */
 	const struct dfs_range_lock *v;
 	uint32_t nr;
-	/* Those that they replace. A mistake here only costs a request. */
+	/* The locks that the mount has held so far. A mistake here only costs a request. */
 	const struct dfs_range_lock *old;
 	uint32_t old_nr;
 };

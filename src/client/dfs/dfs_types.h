@@ -1,4 +1,24 @@
-/* The types of libdfs: stored entries, the mount, inodes in memory and open objects. */
+/*
+ * The types of libdfs: stored entries, the mount, inodes in memory and open objects. README.md has
+ * the design. All of libdfs uses these terms:
+ *
+ * - An entry is a name in a directory, with its inode. A slot is the dkey that holds an entry.
+ * - The body is the value beside the inode: a small file's data, or the target of a symbolic link.
+ * - A file's side object holds its inode while it has hard links. A directory's header is an object
+ *   that holds its time and its layout. In either, a forward record tells where a renamed inode has
+ *   gone (FORMAT.md).
+ * - An orphan is a file that has lost its last name, and has not been freed yet.
+ * - A delegation is a target's promise to a mount: to keep a file that the mount has open, or to
+ *   tell the mount before another client changes an object. A file's home is the group of targets
+ *   that keeps its delegations (server/object/delegation/README.md).
+ * - A file's generation is a number that stays the same while no other client can have changed it.
+ * - A file's users are the open objects that keep it from being freed. To enter a file is to count
+ *   an object or a running call in its struct dfs_open, with file_enter().
+ * - To measure an inode is to ask the servers for the size and time that its entry does not hold.
+ * - A serving mount is that of dfuse (dfs_serve()). A helper is a process with an interception
+ *   library that works beside such a mount (dfs_help()).
+ * - A delayer is a mount that has acknowledged writes to a file, but not stored them yet.
+ */
 #ifndef CLIENT_DFS_TYPES_H
 #define CLIENT_DFS_TYPES_H
 
@@ -41,31 +61,38 @@ enum entry_flags {
 	E_LINK = 1 << 6,        /* a hard link: the inode is in the side object */
 	E_FORWARD = 1 << 7,     /* in a side object or header: the body says where the inode is */
 	E_STAMPED = 1 << 8,     /* a directory whose side object has the time of its last change */
-	E_SETTLED = 1 << 9,     /* mtime holds, whatever epochs the array has */
-	E_DELAYED = 1 << 10,    /* the client delayer may have writes that are not stored yet */
-	E_WATCHED = 1 << 11,    /* as an orphan, it is kept until DFS_WATCHED_MS after its ctime */
-	E_OPENED = 1 << 12,     /* it has left an entry while it was open; OPENED_AKEY says which */
-	E_HANDED_OUT = 1 << 13, /* a program with the array's handle may write at any time */
-	E_EXPORTED = 1 << 14,   /* other processes may use it without an open delegation */
+	/* The stored mtime is the true one. The epochs of the array do not count. */
+	E_SETTLED = 1 << 9,
+	/* The mount in the field `delayer` may have writes that are not stored yet. */
+	E_DELAYED = 1 << 10,
+	E_WATCHED = 1 << 11, /* as an orphan, it is kept until DFS_WATCHED_MS after its ctime */
+	/* The inode has left an entry while the file was open. OPENED_AKEY names that entry. */
+	E_OPENED = 1 << 12,
+	E_HANDED_OUT = 1 << 13,  /* a program with the array's handle may write at any time */
+	E_EXPORTED = 1 << 14,    /* other processes may use it without an open delegation */
 	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen */
-	E_HEADER = 1 << 17,      /* a directory whose side object has never had its time */
+	/* A directory whose time is only in its header, and never in its side object. */
+	E_HEADER = 1 << 17,
 	/* migrate/README.md: */
 	E_MIGRATED = 1 << 20,       /* the file's array has another id than the file */
 	E_ARRAY_MARKED = 1 << 21,   /* that id has OID_FMT_PLACEMENT_MARK */
 	E_MIGRATING = 1 << 22,      /* a writer has to cancel a migration first */
 	E_STAGED = 1 << 23,         /* an orphan whose array may yet become that of a file */
 	E_WAS_EXECUTABLE = 1 << 24, /* it has lost its execute bits, perhaps while it was running */
-	E_DENSE = 1 << 25,          /* with E_DELAYED: no call has made a hole */
-	E_ARRAY_TIME = 1 << 26,     /* erasure-coded; its time is not stored yet */
-	E_LINKABLE = 1 << 27,       /* an orphan that was made without a name, and may get one */
-	E_IMMUTABLE = 1 << 28,      /* chattr +i */
-	E_APPEND = 1 << 29,         /* chattr +a */
-	E_RENAMED = 1 << 30,        /* the header of its directory has a forward record */
+	/* With E_DELAYED: no call has made a hole, so any hole is a lost write. */
+	E_DENSE = 1 << 25,
+	/* An erasure-coded file whose writers need not store its time while it fits into a cell. */
+	E_ARRAY_TIME = 1 << 26,
+	E_LINKABLE = 1 << 27,  /* an orphan that was made without a name, and may get one */
+	E_IMMUTABLE = 1 << 28, /* chattr +i */
+	E_APPEND = 1 << 29,    /* chattr +a */
+	E_RENAMED = 1 << 30,   /* the header of its directory has a forward record */
 	E_PROTECTED = E_IMMUTABLE | E_APPEND,
 	/* Such an entry can be removed without being read. */
 	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
 };
 
+/* An inode as it is stored (FORMAT.md), in decoded form. */
 struct dfs_entry {
 	daos_obj_id_t oid;
 	struct timespec atime, mtime, ctime;
@@ -82,12 +109,13 @@ struct dfs_entry {
 	uint32_t array_hi;    /* E_MIGRATED: see entry_array() */
 	uint32_t body_len;    /* of a link's target, a small file's data or a forward record */
 	uint32_t array_group_nr;
-	/* What mtime already accounts for: an epoch of the object, or with E_STAMPED a time in ns.
-	 */
+	/* The newest change that mtime already includes; stat shows the time of any later one. It
+	 * is an epoch of the object, or with E_STAMPED a time in ns. */
 	uint64_t obj_hlc;
 	uint64_t serial; /* grows with every change */
 	union {
-		uint64_t delayer; /* E_DELAYED: dc_holder_get() */
+		uint64_t delayer; /* with E_DELAYED: the delayer's session (dc_holder_get()) */
+		/* With E_MIGRATED: see entry_array(). */
 		uint64_t array_lo;
 	};
 };
@@ -102,38 +130,44 @@ enum {
 	DFS_BUDGET_SLOTS = 64,
 };
 
-/* Changes of this mount that take an inode from its entry (inode/opens.c). */
+/* Counts this mount's removals and renames of the names that have one hash. An open checks it, in
+ * case the inode has left its entry meanwhile (inode/opens.c). */
 struct leaving_slot {
 	_Atomic uint32_t nr;    /* under way */
-	_Atomic uint32_t ended; /* dfs.left_nr after the last */
+	_Atomic uint32_t ended; /* the value of dfs.left_nr when the last one ended */
 };
 
 /* A part of a mount's inodes, under shard_lock() of its index. */
 struct inode_shard {
 	struct htable inodes;
-	struct list opens; /* struct dfs_open, if the mount has delegations or serves */
-	struct list due;   /* those that inode/keep.c has to look at */
+	/* The struct dfs_open of its files, if the mount has delegations or serves. */
+	struct list opens;
+	struct list due; /* the open files that inode/keep.c has to look at */
 	_Atomic bool has_due;
-	bool abandoned; /* its inodes count in the references of the mount */
+	/* After the unmount: each inode of this shard counts in dfs.refs. */
+	bool abandoned;
 };
 
 constexpr uint32_t DFS_EXAMINED_NR = 4096;
 
 struct dfs {
 	daos_handle_t poh, coh;
-	int amode;                /* O_RDONLY or O_RDWR */
-	bool balanced;            /* every change of a name is a transaction */
-	bool serves, helps;       /* dfs_serve(), dfs_help() */
-	bool checks;              /* dfs_check_permissions() */
-	bool ignores_protection;  /* of E_PROTECTED: a repair, or the copy that a move makes */
-	bool stops_at_links;      /* dfs_stop_at_links() */
-	bool buffered;            /* stream/ */
-	_Atomic int buffered_err; /* of a write, for the next dfs_sync() */
+	int amode;          /* O_RDONLY or O_RDWR */
+	bool balanced;      /* every change of a name is a transaction */
+	bool serves, helps; /* dfs_serve(), dfs_help() */
+	bool checks;        /* dfs_check_permissions() */
+	/* It ignores E_PROTECTED, as repairs, clones and moves do. */
+	bool ignores_protection;
+	bool stops_at_links; /* dfs_stop_at_links() */
+	bool buffered;       /* it buffers reads and writes (stream/README.md) */
+	/* The error of a buffered write, which the next dfs_sync() returns. */
+	_Atomic int buffered_err;
 	uuid_t cont;
 	/* dfs_act_as(); NULL: the calling thread */
 	const struct dfs_identity *identity;
 	uint16_t layout;
-	daos_epoch_t epoch; /* of a snapshot: coh is a view of our own; 0 = none */
+	/* Not 0: the mount shows this snapshot, and coh is a view that the mount has opened. */
+	daos_epoch_t epoch;
 	dfs_attr_t attr;
 	daos_obj_id_t super_oid, root_oid;
 	daos_handle_t super_oh;
@@ -142,18 +176,19 @@ struct dfs {
 	struct delegs *delegs;         /* dfs_rights_begin(), else NULL */
 	struct helpers *helpers;       /* dfs_helpers_begin(), else NULL */
 	struct behind *behind;         /* dfs_behind_begin(), else NULL */
-	_Atomic uint64_t user_process; /* of dfs_user() */
+	_Atomic uint64_t user_process; /* the process for which dfs_user() was last computed */
 	_Atomic bool hands_over;       /* dfs_hand_over() */
 	uint32_t predecessor_nr;       /* processes that have had this mount (mount/resume.h) */
-	bool predecessors_open;        /* the targets may still have their open delegations */
-	_Atomic uint32_t resumed_nr;   /* open files that depend on those */
+	/* The targets may still have the open delegations of those processes. */
+	bool predecessors_open;
+	_Atomic uint32_t resumed_nr; /* open files that rely on those delegations */
 	struct leaving_slot leaving[DFS_LEAVING_SLOTS];
 	_Atomic uint32_t left_nr;
 	_Atomic int64_t lead_ns;     /* servers_lead_ns() after the last creation */
-	_Atomic uint64_t stepped_ns; /* when it was last found to have grown */
+	_Atomic uint64_t stepped_ns; /* when that lead was last found to have grown */
 	/* Under DFS_LOCK_MOUNTS: */
-	uint32_t down_map_ver;  /* the last pool map in which a home was out of service, */
-	uint64_t down_since_ns; /* and when the mount first met that */
+	uint32_t down_map_ver;  /* the last pool map in which a home was out of service */
+	uint64_t down_since_ns; /* when the mount first met such a home under that map */
 	/* The last delayers that a read-only mount has waited for in vain (inode/recall.c). */
 	struct absent_delayer {
 		uint64_t delayer, since_ns; /* wall clock */
@@ -161,14 +196,17 @@ struct dfs {
 	uint32_t absent_nr;
 	char *_Atomic prefix;
 	size_t prefix_len;
-	_Atomic uint64_t oid_lo;          /* of the range of ids; 0: none is reserved */
-	_Atomic uint64_t oid_used_nr;     /* counts without the lock */
-	_Atomic uint64_t oid_process;     /* for whom: a child of fork() needs its own */
+	_Atomic uint64_t oid_lo;      /* the `lo` half of new object ids; 0: none is reserved */
+	_Atomic uint64_t oid_used_nr; /* ids taken with that `lo`; it grows without the lock */
+	/* The process that has reserved oid_lo. A child of fork() needs its own. */
+	_Atomic uint64_t oid_process;
 	_Atomic uint64_t chunk_announced; /* the service knows of chunks up to this size */
-	uint32_t borrowed;                /* pool and container handles not put back */
-					  /* entry/inode_table.c: */
+	/* Pool and container handles that the program has got, and not put back. */
+	uint32_t borrowed;
+	/* entry/inode_table.c: */
 	struct inode_shard shards[DFS_SHARD_NR];
-	_Atomic size_t refs; /* one until it is unmounted, and then one for each inode */
+	/* It is 1 until the unmount. From then on it counts the inodes that are left. */
+	_Atomic size_t refs;
 	_Atomic bool unmounted;
 	_Atomic size_t early_bytes;    /* of all early_body */
 	_Atomic uint8_t series_credit; /* core/series.c */
@@ -179,9 +217,9 @@ struct dfs {
 	_Atomic uint32_t examined_nr;
 	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c; under DFS_LOCK_TREE */
 	_Atomic uint64_t layout_nr;
-	/* names/dir_grow.c: */
-	_Atomic uint32_t over_budget[DFS_BUDGET_SLOTS]; /* file_tag() of such directories */
-	uint32_t widen_names;                           /* DFS_WIDEN_NAMES, or 0 */
+	/* For names/dir_grow.c: the file_tag() of directories that are over their budget. */
+	_Atomic uint32_t over_budget[DFS_BUDGET_SLOTS];
+	uint32_t widen_names; /* DFS_WIDEN_NAMES, or 0 */
 	/* By name_slot(): how many files that were opened under such a name are open. */
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
 	/* Versions of directories that link to no container (names/cont_link.c). */
@@ -190,12 +228,15 @@ struct dfs {
 	uint64_t atimes_since_ns;              /* 0: the container records no accesses */
 	struct dir_writes *_Atomic dir_writes; /* NULL until it is needed */
 	struct orphans *orphans;
-	/* Under this pool map and until this time, removals do not wait for room. */
+	/* Waiting for free space has failed. Under this pool map version and until this time,
+	 * removals do not wait again. */
 	_Atomic uint32_t in_vain_ver;
 	_Atomic uint64_t in_vain_until_ns;
 	struct open_target *open_targets; /* only dfs_opens_renew() changes the list */
 	uint32_t orphan_object_nr;        /* 0: the superblock has the orphans */
-	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
+	/* Counts the directories and links that this mount has moved or removed. Caches of paths
+	 * compare it. */
+	_Atomic uint64_t dir_gen;
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
 	uint8_t automatic;           /* enum dfs_automatic */
 	bool under_repair;           /* the superblock has SB_UNDER_REPAIR */
@@ -210,20 +251,23 @@ enum place_kind : uint8_t {
 	AT_HEADER,  /* only a forward record is there, so no inode remembers this place */
 };
 
-/* What the objects behind an inode say: a file's array, or a directory's time stamps. */
+/* The part of stat that is not in the entry. It comes from a file's array, or from a directory's
+ * time stamps. */
 struct measure {
 	daos_size_t size;
-	uint64_t changed;    /* an epoch, or with E_STAMPED a time in ns */
+	uint64_t changed;    /* the last change: an epoch, or with E_STAMPED a time in ns */
 	uint64_t generation; /* files: the delegs_generation() that it was read under, or 0 */
-	uint64_t asked_ns;   /* files */
-	uint32_t chunk_nr;   /* at least those that hold data */
-	bool told;           /* directories: a caller has seen changed */
+	uint64_t asked_ns;   /* files: when the request for it began */
+	uint32_t chunk_nr;   /* no less than the number of chunks that hold data */
+	/* The values are an answer of the servers or of the cache, so a caller may have seen
+	 * them. */
+	bool told;
 };
 
 /* An open or write delegation of a file. */
 struct file_grant {
-	uint64_t user;
-	uint64_t grant; /* 0: none */
+	uint64_t user;  /* dfs_user() of the holder */
+	uint64_t grant; /* the delegation's number; 0: there is none */
 	struct dc_deleg_target target;
 };
 
@@ -231,12 +275,13 @@ struct file_grant {
 struct open_target {
 	struct open_target *next;
 	struct dc_deleg_target target;
-	_Atomic uint32_t grant_nr;
-	uint64_t sure_ns; /* the target had all of them at this time */
+	_Atomic uint32_t grant_nr; /* how many open delegations the mount has there */
+	uint64_t sure_ns;          /* the target had all of them at this time */
 	bool has_executions;
 };
 
-enum { OPEN_GRANT_NR = 3 }; /* at the entry, at the home, and of an execution */
+/* A file may have an open delegation at its entry, one at its home, and one while it runs. */
+enum { OPEN_GRANT_NR = 3 };
 
 /* What exists only while a regular file is open. */
 struct dfs_open {
@@ -245,51 +290,59 @@ struct dfs_open {
 	uint32_t open_nr;      /* open objects and running calls */
 	uint32_t user_nr;      /* the objects among them that keep the file from being freed */
 	uint32_t name_slot;    /* of dfs->open_names, while user_nr is not 0 */
-	uint32_t shared_idx;   /* the same for dfs_shared.open_nr */
+	uint32_t shared_idx;   /* likewise, its index in dfs_shared.open_nr */
 	bool lost;             /* the file was freed although it was open */
 	_Atomic bool delaying; /* this mount has set E_DELAYED */
-	_Atomic bool exported; /* other processes, or a refused write, may have changed the array */
-	_Atomic bool settled;  /* as E_SETTLED */
-	_Atomic uint64_t array;     /* the cookie of the array's handle, once the data is there */
-	_Atomic uint64_t renew_ns;  /* when to renew the open delegation; 0: there is none */
-	_Atomic uint64_t wrote_ns;  /* wall clock of the last write that is not settled; 0: none */
+	/* Other processes, or a write that was refused, may have changed the array. */
+	_Atomic bool exported;
+	_Atomic bool settled;      /* as E_SETTLED */
+	_Atomic uint64_t array;    /* the cookie of the array's handle, once the data is there */
+	_Atomic uint64_t renew_ns; /* when to renew the open delegation; 0: there is none */
+	/* The wall clock of the last write whose time the inode still lacks (attr/file_times.c), or
+	 * 0. */
+	_Atomic uint64_t wrote_ns;
 	_Atomic uint64_t moved_at;  /* the epoch at which this mount moved the data to the array */
-	_Atomic uint32_t moved_len; /* of that data */
-	_Atomic uint64_t user_process; /* whose the open delegation is */
-	_Atomic uint64_t asked_ns;     /* of the last request that got the open delegation */
-	_Atomic uint64_t named_ns;     /* of the last one that got it at the file's name */
-	_Atomic uint64_t unheard_ns;   /* when its home last did not answer */
-	uint64_t watch_ns;             /* when a process that is no user reads the inode again */
+	_Atomic uint32_t moved_len; /* the length of that data */
+	_Atomic uint64_t user_process; /* the process that holds the open delegation */
+	_Atomic uint64_t asked_ns; /* the time of the last request that got the open delegation */
+	/* The time of the last request that got it at the file's entry. */
+	_Atomic uint64_t named_ns;
+	_Atomic uint64_t unheard_ns; /* when its home last did not answer */
+	uint64_t watch_ns;           /* when a process that is no user reads the inode again */
+	/* The open delegations at the entry and at the home, and the write delegation. */
 	struct file_grant at_entry, at_home, writing;
 	/* For inode/keep.c: */
 	struct list of_due;
 	bool moved; /* a delayed change has taken the inode from its slot */
 	struct open_target *counted[OPEN_GRANT_NR];
-	uint64_t
-	    granted_ns; /* when it asked for its open delegation; 0: a target may not have that */
+	/* When the mount asked for the open delegation. 0: a target may not know of it. */
+	uint64_t granted_ns;
 	/* For inode/execution.c: */
 	uint32_t execution_nr;
 	struct file_grant executing;
-	uint64_t executing_ns;     /* as granted_ns */
-	_Atomic uint64_t write_ns; /* when it last asked for the write delegation; 0: it has none */
+	uint64_t executing_ns; /* like granted_ns, for `executing` */
+	/* When the mount last asked for the write delegation. 0: it has none. */
+	_Atomic uint64_t write_ns;
 	_Atomic uint64_t marks_met; /* dc_marks_met() at that time */
 	_Atomic bool paged;         /* another mount may have the page delegation */
 	_Atomic bool kept;          /* it has had an open delegation since it had a name */
-	_Atomic bool lent;          /* other processes write under that write delegation */
+	_Atomic bool lent;          /* helpers write under the write delegation (dfs_obj_lend()) */
 	_Atomic bool appended; /* the mount has appended to it, and nobody else was writing it */
 	bool at_home_asked;
 	bool named_though_freed; /* its home has allowed a removal that has not taken place */
 	_Atomic bool resumed;    /* counted in dfs.resumed_nr */
-	/* For core/series.h: */
+	/* For core/series.h: whether this mount has created the file and not closed it since. */
 	_Atomic bool created;
+	/* The highest offset that this mount's writes have reached. */
 	_Atomic uint64_t written_end;
-	/* The contents of a small file, as of copy_serial; 0: there is no copy. */
+	/* A copy of a small file's data. copy_serial is the serial number of its inode, or 0 if
+	 * there is no copy. */
 	uint64_t copy_serial;
 	uint32_t copy_len;
 	uint8_t *copy;
-	/* For inode/guard.h: */
-	uint64_t doubted_ns,
-	    confirmed_ns; /* a write needs an inode that was read after the first */
+	/* For inode/guard.h: a write needs an inode that was read after doubted_ns. confirmed_ns is
+	 * the time of the last such read. */
+	uint64_t doubted_ns, confirmed_ns;
 	struct retired_array *retired;
 };
 
@@ -299,38 +352,46 @@ struct dfs_inode {
 	struct hnode by_id;
 	dfs_t *dfs;
 	daos_obj_id_t oid;
-	_Atomic uint32_t refs; /* the last goes under the lock */
+	_Atomic uint32_t refs; /* the last reference is dropped under the lock */
 	uint16_t type;         /* S_IFMT bits */
 	enum place_kind at;
-	bool gone;          /* the last look did not find it */
+	bool gone;          /* the last read of the inode did not find it */
 	struct dfs_entry e; /* the newest version known */
 	struct measure measure;
-	struct body_version { /* of the last data of a small file that a serving mount has seen */
-		uint64_t inode_version; /* with which it was last seen, */
-		uint64_t version;       /* and first */
-		uint64_t hash, shape;   /* of the data; of its length and time */
+	/* Only in a serving mount: the last data of a small file that the mount has seen. The data
+	 * keeps its version when only the inode changes. */
+	struct body_version {
+		uint64_t inode_version; /* the last version of the inode that had this data */
+		uint64_t version;       /* the first such version */
+		uint64_t hash, shape;   /* hashes of the data, and of its length and mtime */
 	} body;
-	struct dfs_inode
-	    *dir; /* the directory and name that it last had; counted; NULL: not known */
+	/* The directory and the name that the inode last had. It holds a reference to dir, which is
+	 * NULL if that is not known. */
+	struct dfs_inode *dir;
 	char *name;
-	daos_obj_id_t former_dir;    /* the id of dir, if that was dropped to avoid a cycle */
-	struct delay *_Atomic delay; /* changed under the lock of struct behind */
-	_Atomic uint64_t data_seq;   /* of the delayed change that has the data of its array */
+	daos_obj_id_t former_dir; /* the id of dir, if that was dropped to avoid a cycle */
+	/* The state of its delayed writes, or NULL. It changes under the lock of struct behind. */
+	struct delay *_Atomic delay;
+	/* The number of the last change in the log that writes its array. */
+	_Atomic uint64_t data_seq;
 	uint64_t generation; /* AT_SIDE: the delegs_generation() that e was read under, or 0 */
 	struct early_body {  /* AT_SIDE: data that came with the inode, until it is first read */
 		uint64_t serial;
 		uint32_t len;
 		uint8_t bytes[];
 	} * early_body;
-	uint32_t change_nr; /* of this mount's changes that a generation does not notice */
+	/* Counts the changes of the file that leave its generation as it is, such as this mount's
+	 * own. */
+	uint32_t change_nr;
 	_Atomic uint8_t series_credit; /* of a directory: core/series.c */
 	_Atomic uint8_t grown_nr;      /* of a directory: names/dir_grow.c */
 	_Atomic bool should_widen;
-	bool was_appended;                 /* struct dfs_open has had that flag */
-	struct dir_layout *_Atomic layout; /* counted; NULL unless it is a widened directory */
+	bool was_appended; /* struct dfs_open has had that flag */
+	/* Holds a reference; NULL unless the directory has widened. */
+	struct dir_layout *_Atomic layout;
 	/* As in struct dfs_open, if the write delegation has outlasted the close: */
 	uint64_t write_ns, marks_met;
-	uint64_t stored_ns;  /* when e was stored here */
+	uint64_t stored_ns;  /* when e was last set, by the monotonic clock */
 	uint64_t sure_ns;    /* when it last had a name for certain; 0: not known */
 	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
 	union {
@@ -340,14 +401,16 @@ struct dfs_inode {
 	};
 };
 
+/* An open object: what the public calls return for a file, a directory or a link. */
 struct dfs_obj {
 	dfs_t *dfs;
-	struct dfs_inode *inode; /* counted */
+	struct dfs_inode *inode; /* holds a reference */
 	daos_obj_id_t oid;
 	mode_t mode;
 	int flags : 29;
-	bool is_open : 1, is_user : 1, executes : 1; /* counted in struct dfs_open */
-	uint32_t protection;                         /* the E_PROTECTED that it was opened with */
+	/* It counts in open_nr, user_nr and execution_nr of struct dfs_open. */
+	bool is_open : 1, is_user : 1, executes : 1;
+	uint32_t protection; /* the E_PROTECTED that it was opened with */
 };
 
 /* --- small helpers --- */

@@ -7,17 +7,18 @@
 #define USAGE_XATTR       "system.daos.usage."
 #define USAGE_XATTR_EVICT USAGE_XATTR "evict" /* the kernel drops what it has of the path */
 #define USAGE_XATTR_END   USAGE_XATTR "end"   /* dfuse unmounts and ends, if open_nr is 0 */
-/* Accept the losses. The value has their former counts. */
+/* Accept the losses of delayed changes. The value has the counts from before. */
 #define USAGE_XATTR_ACCEPT USAGE_XATTR "accept"
 /* Its value is the command that accepts the losses, and then the lost paths. Each ends with a 0. */
 #define USAGE_XATTR_LOST     USAGE_XATTR "lost"
 #define USAGE_ACCEPT_COMMAND "daos filesystem accept-loss"
-/* After USAGE_XATTR may also stand an inode number, or 0. All other values are this: */
+/* USAGE_XATTR may also be followed by an inode number, or by 0. That request, and those above that
+ * name no other value, return this struct. */
 struct dfuse_usage {
 	uint64_t pool_nr, cont_nr, inode_nr, open_nr;
 	uint64_t resident;    /* 1 if dfuse knows that inode */
 	uint64_t loss_nr;     /* how often delayed changes were lost */
-	uint64_t refusing_nr; /* containers that take no changes for that */
+	uint64_t refusing_nr; /* containers that refuse changes because of a loss */
 };
 
 #define USAGE_XATTR_CALLS USAGE_XATTR "calls" /* its value is a struct dfuse_calls */
@@ -47,7 +48,7 @@ struct dfuse_call {
 enum usage_delay : uint64_t { DELAYS_UNKNOWN, DELAYS_NOTHING, DELAYS_WRITES, DELAYS_ALL };
 /* Sums since the process began to serve. Calls that overlap each count their whole time. */
 struct dfuse_calls {
-	uint64_t id; /* of that process */
+	uint64_t id; /* identifies that process */
 	uint64_t age_ns;
 	uint64_t recall_ns, limit_ns, absence_ns; /* as in struct dc_waits */
 	struct dfuse_call of[CALL_KIND_NR];

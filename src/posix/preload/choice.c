@@ -11,7 +11,8 @@
 
 enum { LARGE_BYTES = 1 << 20, SLOT_NR = 1024, REPEAT_MIN_BYTES = 64 << 10, REPEAT_FACTOR = 64 };
 
-static _Atomic uint64_t delayed_inos[SLOT_NR]; /* by descriptor */
+/* The inode numbers of files whose writes the mount delays, by descriptor. */
+static _Atomic uint64_t delayed_inos[SLOT_NR];
 static bool always_direct;
 
 void
@@ -35,7 +36,9 @@ library_is_eager(void)
 	return always_direct || report.summary;
 }
 
-/* Users try the library on small files, and expect their calls in the report. */
+/* Should the mount get the files that it can cache or delay? Not while a report is asked for,
+ * unless it delays writes: users try the library on small files, and expect their calls in the
+ * report. */
 bool
 mount_keeps_files(const struct mount *m)
 {
@@ -97,8 +100,12 @@ read_uses_mount(const struct file *f, int fd, int flags, uint64_t size)
 	       cache_serves(f, fd, flags);
 }
 
-/* The node reads bytes again if it has fetched as many as there are in the parts that it reads. A
- * read counts before it begins, because the ranks of a job load a model at the same moment. */
+/*
+ * Count a read, and tell whether the mount should serve it because the node reads these bytes
+ * again. The file is divided into 64 parts. The node reads bytes again if it has fetched as many as
+ * the parts hold that it has touched. A read is counted before it begins, because the ranks of a
+ * job load a model at the same moment.
+ */
 static bool
 reread_uses_mount(struct file *f, int fd, int flags, uint64_t off, uint64_t len)
 {
@@ -117,8 +124,9 @@ reread_uses_mount(struct file *f, int fd, int flags, uint64_t off, uint64_t len)
 	return true;
 }
 
-/* Connecting takes longer than the mount needs for a small file's bytes, or for 64 small reads.
- * More would delay a stream, whose read-ahead begins again when it leaves the mount. */
+/* The first reads of a process use the mount, because connecting takes longer than the mount needs
+ * for a small file's bytes, or for 64 small reads. More would delay a stream, whose read-ahead
+ * begins again when it leaves the mount. */
 bool
 first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len)
 {
@@ -133,8 +141,9 @@ first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len)
 	return true;
 }
 
-/* Python fills a buffer of one chunk after every seek, so a reader of an archive asks for the same
- * bytes again and again. One repeated header must not take a long pass off the direct path. */
+/* Use the mount for a while after a read that overlaps one of the last two. Python fills a buffer
+ * of one chunk after every seek, so a reader of an archive asks for the same bytes again and again.
+ * The amount is limited, so that one repeated header does not move a long pass to the mount. */
 bool
 repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len)
 {

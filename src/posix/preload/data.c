@@ -1,8 +1,8 @@
 /*
- * Reads and writes.
+ * Direct reads and writes, which go to libdfs instead of the kernel (README.md).
  *
- * The file position stays the kernel's, so that dup(), fork() and exec() share it as they should.
- * A write reserves its range with one lseek(), which is atomic and does not reach dfuse. For reads,
+ * The file position stays the kernel's, so that dup(), fork() and exec() share it as they should. A
+ * write reserves its range with one lseek(), which is atomic and does not reach dfuse. For reads,
  * see position.c.
  */
 #include <limits.h>
@@ -81,9 +81,9 @@ is_answer(int err)
 	return err == ESTALE || err == ENOSPC || err == EDQUOT;
 }
 
-/* The mount may succeed where this process cannot, and it fails in its own way: with a short
- * write on a full pool, for one. It must not repeat a wait that was in vain, unless the servers
- * have answered. */
+/* After an error of libdfs: should the call be repeated through the mount? The mount may succeed
+ * where this process cannot, and it fails in its own way, such as with a short write on a full
+ * pool. But it must not repeat a long wait for servers that have not answered. */
 bool
 mount_decides(int *err)
 {
@@ -106,7 +106,8 @@ kernel_uses(const struct file *f)
 	return (f->shared->flags & (IL_FILE_CACHED | IL_FILE_KERNEL_WRITES)) != 0;
 }
 
-/* The kernel enforces a limit on the size of files, with a signal. */
+/* A process with a limit on the size of files writes through the kernel, which enforces that with a
+ * signal. */
 const struct libdfs_changes *
 write_permit(const struct mount *m)
 {
@@ -139,8 +140,8 @@ struct io {
 	int iov_nr;
 	off_t at;
 	bool write;
-	const struct libdfs_changes *permit; /* of a write */
-	uint64_t session;                    /* in which it runs, or 0 */
+	const struct libdfs_changes *permit; /* for a write: the functions that it may call */
+	uint64_t session;                    /* the session in which it runs, or 0 */
 	size_t bytes; /* as many as are asked for, and then as many as were moved */
 	bool done;
 	ssize_t ret;
@@ -161,7 +162,8 @@ is_fenced(const struct file *f, const struct io *io)
 	return libdfs.dc_session_ended(f->mount->dfs->coh, io->session, false);
 }
 
-/* The record of a killed write stays until dfuse has seen it. */
+/* Find a free record in the shared memory for a direct write, and lock it. That of a killed write
+ * is not free until dfuse has seen it. */
 struct il_write *
 record_claim(const struct mount *m)
 {
@@ -252,7 +254,8 @@ static int
 direct_write(struct file *f, struct io *io)
 {
 	const off_t len = (off_t)io->bytes;
-	/* dfuse must not take the next lock holder's change for this one, whose reply was late. */
+	/* The write's time is limited, so that dfuse does not mistake the next lock holder's change
+	 * for this one if its reply is late. */
 	const uint64_t latest_ns = io->session != 0 ? wall_ns() + 1000 * MS_NS : UINT64_MAX;
 	off_t off = -1;
 	int err;
@@ -285,7 +288,7 @@ direct_write(struct file *f, struct io *io)
 	return err;
 }
 
-/* A profiler sees these calls. */
+/* Fetch data for the read-ahead. It uses the public calls, so that a profiler sees them. */
 static int
 ahead_fetch(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *ret_bytes)
 {
@@ -294,8 +297,9 @@ ahead_fetch(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *ret_b
 		   : libdfs.dfs_readx(obj->dfs, obj, iod, sgl, ret_bytes, NULL);
 }
 
-/* What was fetched ahead holds while no process of this node has changed the file, and for as long
- * as dfuse's delegation, or the cache time that the user has set, allows. */
+/* Try to serve a read from the read-ahead. Its data is valid while no process of this node has
+ * changed the file, and for as long as dfuse's delegation, or the cache time that the user has set,
+ * allows. */
 static bool
 ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
 {
@@ -355,7 +359,8 @@ direct_read(struct file *f, struct io *io)
 	} while (off < 0);
 	if (off == from.off)
 		return 0;
-	/* The call has taken other bytes than it has read. */
+	/* Another process has moved the position, so this call has consumed other bytes than it has
+	 * read. Read those. */
 	taken = (off_t)io->bytes;
 	err = read_at(f, io, off, false);
 	if (err != 0 || (off_t)io->bytes < taken)
@@ -378,7 +383,8 @@ direct_run(void *arg)
 	return 0;
 }
 
-/* The engines refuse the I/O once the mount's session is fenced. */
+/* Call fn under this session of the mount, or with 0 under none. The engines refuse the I/O once
+ * the session is fenced. */
 void
 session_run(const struct mount *m, uint64_t session, int (*fn)(void *arg), void *arg)
 {
@@ -398,7 +404,8 @@ direct_in(uint64_t session, struct file *f, struct io *io)
 	return d.err;
 }
 
-/* The flags are read at every call: a process that shares the descriptor may change them. */
+/* May the call bypass the kernel? The descriptor's flags are read at every call, because a process
+ * that shares it may change them. */
 static bool
 may_bypass(struct file *f, struct io *io)
 {

@@ -1,4 +1,8 @@
-/* Sizes and times. Results are errno values. */
+/*
+ * The sizes and times that stat shows. An entry does not hold all of them: a large file's size and
+ * time are in its array, and a directory's time is in its time stamps. To measure an inode is to
+ * ask the servers for those. Results are errno values.
+ */
 #ifndef CLIENT_DFS_ATTR_ATTR_H
 #define CLIENT_DFS_ATTR_ATTR_H
 
@@ -7,12 +11,14 @@
 /* --- stat.c --- */
 
 int entry_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *ret_m);
-/* Ask the objects behind the inode, and remember the answer. */
+/* Measure the inode, and remember the answer. */
 int inode_measure(dfs_t *dfs, struct dfs_inode *inode);
 /* The same for a directory. */
 int dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e);
-/* Read the inode and measure it, in one round where that is possible. */
+/* Read the inode and measure it, in one round trip if possible. body is a buffer for a small file's
+ * data, or NULL. */
 int inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
+/* Fill a struct stat from what the mount remembers. It makes no request. */
 void inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st);
 /* Is the remembered size of a file right, at the time of this probe? */
 bool measure_is_known(struct dfs_inode *inode, struct generation_probe probe);
@@ -38,6 +44,7 @@ int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for
 
 /* --- file_times.c --- */
 
+/* Before a write to the array: clear E_SETTLED, so that the array's epochs give the mtime again. */
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
 /* Would that change the entry? A library leaves it to its dfuse (dfs_obj_unsettle()). */
 bool file_needs_unsettling(const dfs_t *dfs, const struct dfs_inode *inode);
@@ -46,7 +53,8 @@ int file_settle(dfs_t *dfs, struct dfs_inode *inode);
 void file_times_store(dfs_t *dfs, struct dfs_inode *inode);
 /* The same after a refused write or a hole, unless a close will store them. */
 void file_times_keep(dfs_t *dfs, struct dfs_inode *inode);
-/* file_leave() for a caller that may have written. A user first stores the time of the writes. */
+/* file_leave() for a caller that may have written. If `user` is set, it first calls
+ * file_settle(). */
 void file_settle_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
 
 #endif

@@ -1,9 +1,10 @@
 /*
  * The modification time of an erasure-coded file.
  *
- * EC aggregation writes to a file's array long after its users did, and a snapshot cannot always
- * tell the two apart. The last writer of such a file therefore stores the time at close and sets
- * E_SETTLED, and the next writer clears it. A file with E_ARRAY_TIME saves that update for as
+ * A file's mtime usually follows from the newest epoch of its array. But EC aggregation writes to
+ * the array long after the programs did, and a snapshot cannot always tell the two apart. The last
+ * writer of such a file therefore settles it at close: it stores the time in the inode, and sets
+ * E_SETTLED. The next writer clears that flag. A file with E_ARRAY_TIME saves that update for as
  * long as it stays within one cell, because the servers never encode such a file.
  */
 #include "client/dfs/attr/attr.h"
@@ -15,7 +16,7 @@ enum { SETTLE_CONFLICTS_MAX = 2 };
 
 struct settling {
 	struct timespec time;
-	bool own; /* this mount has written at that time; else it is the time of the array */
+	bool own; /* `time` is that of this mount's write, and not that of the array */
 };
 
 static int

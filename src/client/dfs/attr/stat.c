@@ -1,4 +1,8 @@
-/* stat: an inode, and what the objects behind it add. */
+/*
+ * stat. Some attributes are not in the entry: a large file's size and time are in its array, and a
+ * directory's time is in its time stamps. To measure an inode is to ask the servers for those.
+ * ../dfs_types.h defines the other terms.
+ */
 #include <errno.h>
 #include <string.h>
 
@@ -18,8 +22,9 @@
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 
-/* An empty array has the time of its punch only until aggregation. A truncation stores that time in
- * the entry, but a rollback restores an earlier one. */
+/* Is the time of an empty array one from before a rollback, which must be ignored? An empty array
+ * has the time of its punch only until aggregation. A truncation stores that time in the entry, but
+ * a rollback restores an earlier one. */
 static bool
 emptied_before_rollback(dfs_t *dfs, const struct dfs_entry *e, const struct measure *m)
 {
@@ -134,7 +139,8 @@ dfs_stat_known(dfs_obj_t *obj, struct stat *stbuf)
 	inode_stat(obj->dfs, obj->inode, stbuf);
 }
 
-/* A snapshot does not change, and the servers know nothing of an array that is delayed. */
+/* Is it pointless to ask the servers again? A snapshot does not change, and the servers know
+ * nothing of an array whose writes are delayed. */
 static bool
 measure_is_final(dfs_t *dfs, const struct dfs_inode *inode)
 {
@@ -174,7 +180,8 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	return 0;
 }
 
-/* An open that is still under way keeps no file from being freed. */
+/* Does an open delegation keep the file from being freed? An open that is still under way does
+ * not. */
 static bool
 is_kept(const struct dfs_inode *inode)
 {
@@ -186,8 +193,9 @@ is_kept(const struct dfs_inode *inode)
 	return kept;
 }
 
-/* An array is freed in whole chunks. A file that seems to have lost some may have another one, or
- * be gone. stat_found() checks the first size of a file. */
+/* Could this size be that of an array that is being freed? An array is freed in whole chunks. A
+ * file that seems to have lost some may have been migrated, or be gone. stat_found() checks the
+ * first size of a file. */
 static bool
 may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size_t size)
 {
@@ -209,7 +217,8 @@ struct opening_read {
 	daos_size_t len;
 };
 
-/* Whoever needs the bytes that fail here reads them again, and gets the error then. */
+/* One of two parallel requests: the size, or the first bytes. An error of the second is ignored,
+ * because whoever needs those bytes reads them again. */
 static int
 opening_read_part(void *arg, uint32_t i)
 {
@@ -302,7 +311,8 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	return 0;
 }
 
-/* A library leaves a delayed file to its mount, which may be the one that delays it. */
+/* An interception library does not recall a delayed file. It leaves that to its mount, which may be
+ * the one that delays it. */
 int
 inode_measure(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -396,7 +406,8 @@ dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 	return rc;
 }
 
-/* An array is freed in whole chunks, and only after its last name has gone. */
+/* stat of an inode that a lookup has found. If the size is a whole number of chunks, the array may
+ * be in the middle of being freed, so this checks that the file still has a name. */
 static int
 stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
 {

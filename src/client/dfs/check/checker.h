@@ -1,4 +1,9 @@
-/* What the files of the checker share. README.md has its steps. Results are errno values. */
+/*
+ * What the files of the checker share. README.md has its steps, and ../dfs_types.h defines the
+ * terms of libdfs. An object is leaked if no name leads to it, and damaged if it has lost a part.
+ * To relink a leaked object is to give it a name in /lost+found. To reset a lost group is to make
+ * it usable again, without its data. Results are errno values.
+ */
 #ifndef DFS_CHECKER_H
 #define DFS_CHECKER_H
 
@@ -15,18 +20,21 @@
 enum { TIME_TEXT = 32, OID_TEXT = 42 };
 enum { DFS_CHECK_REPAIRS = DFS_CHECK_REMOVE | DFS_CHECK_RELINK | DFS_CHECK_UNLINK };
 
+/* An object of the container, as the listing has found it. */
 struct object {
 	daos_obj_id_t oid;
 	bool named;                  /* a directory has an entry for it */
 	bool walked;                 /* a directory that has been queued */
-	uint16_t extension_group_nr; /* of a widened directory */
+	uint16_t extension_group_nr; /* for a widened directory: the groups of its extension */
 	enum leak_kind kind;         /* if it is leaked */
 	bool stays_lost;             /* an object of a program that has lost a part */
 };
 
+/* The counts for the report. */
 struct tally {
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
-	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr; /* that are still there */
+	/* Damaged ones that are still there. */
+	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr;
 	uint64_t unlinked_nr, uncertain_nr, emptied_nr, migrated_nr;
 	uint64_t former_nr; /* outdated entries that were removed or replaced */
 	uint64_t leaked_nr, foreign_nr;
@@ -37,8 +45,8 @@ struct tally {
 /* One run of the checker or the scanner. */
 struct walk {
 	struct dfs_walk tree; /* the first member */
-	int rc;               /* that has ended it */
-	const char *title;    /* of each line */
+	int rc;               /* the error that has ended the walk */
+	const char *title;    /* the prefix of each line of the report */
 	struct dfs_check *asked;
 	uint64_t flags;
 	time_t begin;
@@ -52,12 +60,13 @@ struct walk {
 	bool was_hidden; /* no earlier check could report the files that the walk meets */
 	struct dc_losses losses;
 	struct loss_list program_ranges; /* only after a loss */
-	daos_epoch_t epoch;              /* of its snapshot, or 0 */
+	daos_epoch_t epoch;              /* the snapshot from which the objects were listed, or 0 */
 	struct object *objects;          /* in the order of their ids */
 	size_t object_nr;
 	struct name_note *names;
 	size_t name_nr, name_room;
-	struct migrated *migrated; /* the arrays that name their files, in the order of those */
+	/* The arrays of migrated files, sorted by the ids of the files. */
+	struct migrated *migrated;
 	size_t migrated_nr;
 	struct charges *charges; /* while charges_check() runs */
 	struct atime_prune atimes;
@@ -100,14 +109,14 @@ int objects_release(struct walk *w);
 struct object *object_find(const struct walk *w, daos_obj_id_t oid);
 /* Return the id of a directory's extension, or nil. */
 daos_obj_id_t extension_of(const struct walk *w, daos_obj_id_t dir);
-/* Note that an object has a name. */
+/* Record that a name leads to the object, so that it does not count as leaked. */
 void object_mark(const struct walk *w, daos_obj_id_t oid);
 /* Call object_mark() for all objects of an inode. */
 void inode_mark(const struct walk *w, const struct dfs_entry *e);
 
 /* --- tree.c --- */
 
-/* Examine and mark all that is below a directory. */
+/* Examine everything below a directory, and call inode_mark() for each entry. */
 int walk_from(struct walk *w, daos_obj_id_t top, const char *path);
 /* Remove a name, and leave its objects. */
 int name_remove(dfs_obj_t *dir, const char *name, const struct dfs_entry *e);
@@ -121,9 +130,11 @@ void link_report(const struct walk *w, const struct dfs_found *f);
 
 /* Read the inode of a file that has had hard links. */
 int link_inode_read(dfs_t *dfs, daos_obj_id_t oid, struct dfs_entry *ret_e);
-/* Give a new inode to a file that has lost it. ENOENT: its array does not suffice for that. */
+/* Make a new inode for a file with hard links that has lost its own. ENOENT: its array does not
+ * tell enough for that. */
 int link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e);
-/* Report a plain entry of a file that has hard links, and make it one if the run relinks. */
+/* Report an entry that holds an inode although the file has hard links. If the run relinks, turn
+ * the entry into a hard link. */
 int link_name_restore(struct walk *w, const struct dfs_found *f);
 /* Compare the link count with the number of names, and correct it if the run repairs. */
 int link_count_check(struct walk *w, daos_obj_id_t oid, uint32_t name_nr);
@@ -149,14 +160,16 @@ int charges_check(struct walk *w);
 
 /* Read which files the arrays of migrations belong to. */
 int migrations_list(struct walk *w);
-/* Free a migrated file's first array if an older copy has brought it back. No removal would. */
+/* Free the array that a file had before its first migration, if an older copy has brought it back.
+ * Removing the file would not free it. */
 int first_array_free(struct walk *w, const struct dfs_entry *e);
 /* Report or repair an inode that is older than its array. EIO: the file counts as damaged. */
 int older_entry_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e);
 /* Tell whether a file from before a loss is damaged because its data and its parity differ.
  * e is NULL for an array without a name. */
 bool older_members_differ(const struct walk *w, daos_obj_id_t array, const struct dfs_entry *e);
-/* Move the names of an extension into its base, which does not know of it. */
+/* Move the names of a widened directory's extension into its base, which has lost the layout that
+ * names the extension. */
 int extension_merge(struct walk *w, daos_obj_id_t extension);
 
 /* --- torn.c --- */
@@ -168,11 +181,12 @@ int torn_entries_remove(struct walk *w, daos_obj_id_t oid);
 
 /* After a loss, record in the superblock that a run with relink has begun or ended. */
 int relink_mark(const struct walk *w, bool unfinished);
-/* Check that the last such run has ended. Otherwise EINPROGRESS. */
+/* Return EINPROGRESS if the last run with relink has not ended. */
 int relink_has_ended(const struct walk *w);
 /* Make up the inode of an object that has none. */
 struct dfs_entry entry_guess(const struct walk *w, daos_obj_id_t oid);
-/* Give an inode its id as a name: in this run's directory, or else in UNCERTAIN_END. */
+/* Link an inode into lost+found, with its id as the name. Depending on state, it goes into this
+ * run's directory or into UNCERTAIN_END. */
 int found_insert(struct walk *w, const struct dfs_entry *e, enum array_state state);
 /* Move an entry in one transaction. EEXIST: the new name is taken. */
 int name_move(dfs_t *dfs, struct slot from, struct slot to);
@@ -185,7 +199,7 @@ int uncertain_move(struct walk *w, const struct dfs_found *f, enum array_state s
 int object_remove(struct walk *w, daos_obj_id_t oid, bool has_names);
 /* Delete what is left of a damaged array. */
 int remains_punch(struct walk *w, daos_obj_id_t oid);
-/* Find the kind of each object that is not marked. */
+/* Find the enum leak_kind of each object that has no name. */
 int leaks_judge(struct walk *w);
 /* Count, relink or remove them. */
 int leaks_handle(struct walk *w);
@@ -194,7 +208,8 @@ int leaks_handle(struct walk *w);
 
 /* Read the state of the pool again. EHOSTDOWN: the container has had another loss. */
 int losses_renew(struct walk *w);
-/* Confirm that the I/O errors since then are not those of ranks that may return. Else EHOSTDOWN. */
+/* Confirm that the I/O errors of this run mean lost data, and do not come from ranks that may
+ * return. Otherwise return EHOSTDOWN. */
 int damage_confirm(const struct walk *w);
 /* Wait until the pool allows a reset. EHOSTDOWN: waiting does not help. */
 int reset_await(const struct walk *w);

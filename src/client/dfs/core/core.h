@@ -1,4 +1,4 @@
-/* What all layers of libdfs use. Results are errno values. */
+/* What all layers of libdfs use. ../dfs_types.h defines the terms. Results are errno values. */
 #ifndef CLIENT_DFS_CORE_CORE_H
 #define CLIENT_DFS_CORE_CORE_H
 
@@ -11,11 +11,12 @@ struct slot {
 	dfs_t *dfs; /* NULL: no cache knows of the slot, and the rest is not set */
 	daos_obj_id_t oid;
 	struct dfs_inode *dir; /* if the object is a directory */
-	struct dc_note *note;  /* for a request outside transactions, or NULL */
+	/* A request about delegations that travels with a call outside transactions, or NULL. */
+	struct dc_note *note;
 };
 
-/* A single value of an entry. To read: len is the room, and becomes the size, 0 if there is none.
- * To write: len 0 removes the value. */
+/* A single value of an entry. For a read, len is the size of buf, and becomes that of the value, or
+ * 0 if there is none. A write with len 0 removes the value. */
 struct value {
 	const char *akey;
 	void *buf;
@@ -32,6 +33,7 @@ slot_in(struct dfs_inode *dir, const char *name)
 /* --- basics.c --- */
 
 int name_check(const char *name, size_t *ret_len); /* EINVAL, ENAMETOOLONG */
+/* Return a hash of the name and its directory, below DFS_NAME_SLOTS. */
 uint32_t name_slot(const struct dfs_inode *dir, const char *name);
 struct dfs_obj *dir_or_root(dfs_t *dfs, dfs_obj_t *parent);
 int writable(const dfs_t *dfs); /* EPERM on read-only mounts; EROFS on snapshots and layout 3 */
@@ -45,6 +47,7 @@ struct timespec ctime_next(const struct dfs_entry *e);
  * available. */
 int open_errno(int rc);
 int object_open(dfs_t *dfs, daos_obj_id_t oid, daos_handle_t *ret_oh);
+/* Does stat need more than the entry? That is so for a directory, and for a file with an array. */
 bool entry_is_measured(const struct dfs_entry *e);
 /* Does the file's mtime have to be stored, because EC aggregation changes its epochs? */
 bool file_settles(const struct dfs_entry *e);
@@ -62,7 +65,7 @@ int class_allowed(daos_handle_t coh, daos_oclass_id_t cid);
 bool class_is_ec(daos_oclass_id_t cid);
 uint32_t class_data_nr(daos_oclass_id_t cid);  /* the data cells of a stripe; 0 without parity */
 uint32_t class_failures(daos_oclass_id_t cid); /* how many it tolerates */
-/* The replicated class that survives as many failures as a coded one. */
+/* Return the replicated class that survives as many failures as this erasure-coded one. */
 daos_oclass_id_t class_replicated(daos_oclass_id_t cid);
 /* Return the class and chunk size of something new in the directory whose entry is parent. */
 daos_oclass_id_t class_for_new(const dfs_t *dfs, const struct dfs_entry *parent,
@@ -80,14 +83,16 @@ void acl_from_mode(void *acl, size_t len, mode_t mode);
 
 /* --- fork.c --- */
 
-/* Return a number that none of the processes has from which this one was forked; never 0. */
+/* Return a number for this process, which differs from that of every process from which it was
+ * forked. It is never 0. */
 uint64_t this_process(void);
 /* Did this_process() return that before a fork? It makes no system call. */
 bool is_of_a_parent(uint64_t process);
-/* The locks of the library, in the order of taking. Not before daos_init(). */
+/* The locks of the library, in the order in which they are taken. None may be taken before
+ * daos_init(). */
 enum dfs_lock {
-	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */
-	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
+	DFS_LOCK_CONNECTING, /* making or ending a connection; the only lock held over requests */
+	DFS_LOCK_MOUNTS,     /* the changing fields of mounts, and the list of connections */
 	DFS_LOCK_BUFFERS,    /* the table of buffered files */
 	DFS_LOCK_TREE,       /* the parents and names of directories; shard_lock() comes next */
 	DFS_LOCK_ATIMES,     /* access times */
@@ -96,9 +101,8 @@ enum dfs_lock {
 };
 void dfs_lock(enum dfs_lock lock);
 void dfs_unlock(enum dfs_lock lock);
-/* Lock one of DFS_SHARD_NR parts of the inodes and objects of all mounts. The thread holds no
- * other.
- */
+/* Lock one of the DFS_SHARD_NR shards of the inodes and objects of all mounts. The thread must hold
+ * no other shard. */
 void shard_lock(uint32_t idx);
 /* Take a second one if it is free. */
 bool shard_trylock(uint32_t idx);
@@ -140,10 +144,11 @@ inode_path_unlock(const struct dfs_inode *inode)
 
 /* --- jobs.c --- */
 
-/* dc_job_later() that runs the job at once if that fails. The process waits for it briefly at exit.
- */
+/* Run fn in the background with dc_job_later(), or at once if that fails. At exit, the process
+ * waits briefly for such jobs. */
 void later_run(dc_job_fn_t fn, void *arg);
-/* dc_together() for functions that return errno values. */
+/* Run fn(arg, i) at the same time for each i below nr. It is dc_together() for functions that
+ * return errno values. */
 int together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
 
 /* --- ids.c --- */
@@ -169,13 +174,15 @@ dfs_delegates(const dfs_t *dfs)
 uint64_t dfs_user(dfs_t *dfs);
 /* Return a hash of the file's id, for deleg_note.tag. It is never 0. */
 uint32_t file_tag(daos_obj_id_t oid);
-/* Return how many ids of its range were used before this one. */
+/* Return how many ids with the same `lo` were allocated before this one. */
 uint32_t oid_ordinal(daos_obj_id_t oid);
-/* Return the home of a file, and its number there. ret_key may be NULL. */
+/* Return the file's home: the object whose group keeps its delegations. *ret_key gets the file's
+ * index among those that share the home. ret_key may be NULL. */
 daos_obj_id_t file_home(const dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_key);
 /* Return a request to the file's home. */
 struct dc_deleg_call home_call(dfs_t *dfs, daos_obj_id_t oid, enum deleg_op op);
-/* Send DELEG_CHANGE. If no member is in service, wait for the end of their leases. */
+/* Ask for a write delegation (DELEG_CHANGE). If no member of the group is in service, wait instead
+ * until the leases that it has granted have ended. */
 int change_send(dfs_t *dfs, struct dc_deleg_call *call);
 
 /* --- snapshots.c --- */
@@ -185,8 +192,8 @@ int rollback_time_read(daos_handle_t super_oh, uint64_t *ret_ns);
 
 /* --- value.c --- */
 
-/* Read a value of any size into memory from malloc(). v->len is a guess at first. Returns a DER
- * code. */
+/* Read a value of any size into memory from malloc(). On entry, v->len is a guess of the size.
+ * Returns a DER code. */
 int value_fetch(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, struct value *v);
 
 #endif

@@ -1,8 +1,10 @@
 /*
- * See changes.h. The changed bytes are merged with the stored ones into one extent. That also
- * writes the bytes that a program has stored without changing them, so the cut of a killed writer
- * leaves them alone. If other clients keep writing the range, a few runs become the extents of one
- * write.
+ * Writing back a cached range of a file without undoing the writes of other clients (changes.h).
+ *
+ * The changed bytes are merged with the stored ones, and written as one extent. That also writes
+ * the bytes that a program has stored without changing them, so they stay when the unfinished write
+ * of a killed process is cut back. If other clients keep writing the range, only the runs of
+ * changed bytes are written, as the extents of one write.
  */
 #include "client/dfs/data/changes.h"
 
@@ -24,7 +26,9 @@ struct changes {
 	daos_size_t len;
 };
 
-/* With an original it merges. EAGAIN: the file has no array, or another client was in the way. */
+/* Write the range to the file's array. With c->original it is merged, and otherwise written only if
+ * it is unchanged after the epoch `since`. EAGAIN: the file has no array, or another client has
+ * written there meanwhile. */
 static int
 array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 {
@@ -46,7 +50,7 @@ array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 	return rc == ESTALE || (rc == 0 && der != 0) ? EAGAIN : rc;
 }
 
-/* Whoever recalls the delegation later writes above the epoch. */
+/* A client that recalls the delegation after this check writes at a higher epoch than `since`. */
 int
 dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
 		  uint64_t generation)
@@ -75,7 +79,7 @@ dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since)
 	return array_write(obj, &same, since) == EAGAIN && array_write(obj, &same, now) == 0;
 }
 
-/* Find the next run from *at on, and leave *at behind it. Returns its length. */
+/* Find the next run of changed bytes from *at on, and move *at to its end. Returns its length. */
 static daos_size_t
 run_next(const struct changes *c, daos_size_t *at)
 {
@@ -111,7 +115,8 @@ runs_write(dfs_obj_t *obj, const struct changes *c)
 	return rc;
 }
 
-/* A shorter range meets fewer writes of other clients, and at last has few runs. */
+/* Write the changed bytes. After a conflict, the range is halved until it has few runs, because a
+ * shorter range meets fewer writes of other clients. */
 static int
 changes_write(dfs_obj_t *obj, struct changes c, uint32_t *conflict_nr)
 {
@@ -139,8 +144,9 @@ dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_o
 	return changes_write(obj, (struct changes){data, original, off, len}, &(uint32_t){0});
 }
 
-/* A target with a slow clock could give a later write an epoch below the array's newest one. A
- * writer that recalls a delegation hears of that epoch, and otherwise the targets have to. */
+/* A target with a slow clock could give a later write an epoch below the array's newest one, and so
+ * leave the version unchanged. A writer that recalls a delegation learns that epoch. Without a
+ * delegation, dc_array_fence() tells it to the targets. */
 int
 dfs_version_fix(dfs_obj_t *obj, uint64_t *ret_version)
 {

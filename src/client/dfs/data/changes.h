@@ -8,18 +8,19 @@
 
 #pragma GCC visibility push(default)
 
-/* Get a dfs_known.version of a file with an array that no later write can leave unchanged,
- * even if the mount has no delegation. */
+/* Get the dfs_known.version of a file with an array, and make sure that every later write changes
+ * it, even if the mount has no delegation. */
 int dfs_version_fix(dfs_obj_t *obj, uint64_t *ret_version);
-/* Write a range whole, if the file's read delegation still has this generation (dfs_obj_cover()).
- * EAGAIN: another client may have changed the range. Parts that it has not may be written. */
+/* Write all bytes of a range, if the file's read delegation still has this generation
+ * (dfs_obj_cover()). EAGAIN: another client may have changed the range. The parts that it has not
+ * changed may have been written. */
 int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
 		      uint64_t generation);
 /* Has a client written this byte after dc_epoch_seen() had that value? False also if that cannot be
  * found out. It writes the byte again, with the value that it has. */
 bool dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since);
-/* Change only the bytes of data that differ from the original. EAGAIN: they are scattered, and
- * other clients keep writing between them. */
+/* Write only the bytes of data that differ from the original. EAGAIN: those bytes are scattered,
+ * and other clients keep writing between them. */
 int dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
 		      daos_size_t len);
 

@@ -1,4 +1,7 @@
-/* The size of a file, and its holes. */
+/*
+ * Getting the size of a file, truncating and growing it, and punching holes. Each call first tries
+ * a small file's entry, and goes to the array at EDIT_ARRAY.
+ */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +83,7 @@ dfs_obj_size(dfs_obj_t *obj, daos_size_t *ret_size)
 
 struct truncation {
 	daos_size_t size;
-	uint32_t delay_flags; /* what the file gets if it is still delayed */
+	uint32_t delay_flags; /* flags that the inode gets if it still has E_DELAYED */
 };
 
 static void
@@ -101,8 +104,9 @@ truncate_small_fn(struct edit *ed, void *arg)
 	return rc;
 }
 
-/* The epoch of a punch does not outlive aggregation, so the entry keeps the time. If others change
- * the entry at the same moment, they are most likely doing the same. */
+/* Set the times after a punch. The epoch of a punch does not outlive aggregation, so the entry has
+ * to keep the time. After a few conflicts it gives up, because the others are most likely doing the
+ * same. */
 static int
 touch_fn(struct edit *ed, void *arg)
 {
@@ -120,7 +124,7 @@ touch(dfs_t *dfs, struct dfs_inode *inode, struct truncation *t)
 	return no_room(rc) ? 0 : rc;
 }
 
-/* Nothing at all is left by freeing the object, without asking for its size first. */
+/* Empty an array by punching its object. That needs no request for its size first. */
 static int
 array_empty(dfs_t *dfs, daos_obj_id_t oid)
 {
@@ -134,7 +138,8 @@ array_empty(dfs_t *dfs, daos_obj_id_t oid)
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
 }
 
-/* After a truncation by name no close follows that would store the time. */
+/* Store the time of an erasure-coded file now, unless a close will follow. None does after a
+ * truncation by name. */
 static int
 settle_unless_open(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -239,7 +244,7 @@ end_hole_small_fn(struct edit *ed, void *arg)
 	return hole_small_fn(ed, arg);
 }
 
-/* shortens: a hole that reaches the end cuts the file off. */
+/* Punch a hole. With `shortens`, a hole that reaches the end cuts the file off. */
 static int
 hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len, bool shortens)
 {
@@ -267,8 +272,8 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len, bo
 }
 
 /*
- * A hole, or with len DFS_MAX_FSIZE a new end. A hole that reaches the end cuts the file off
- * where it begins, and one behind the end is nothing: programs rely on that.
+ * Punch a hole, or with len DFS_MAX_FSIZE truncate the file. A hole that reaches the end cuts the
+ * file off where it begins, and one beyond the end changes nothing. Programs rely on that.
  */
 int
 dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
@@ -298,7 +303,8 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool ex
 	if (end < offset)
 		return EFBIG;
 	rc = size_get(dfs, obj->inode, &size);
-	/* What may need room comes first: if there is none the file stays as it is. */
+	/* The step that may need space comes first, so that the file stays as it is in a full
+	 * pool. */
 	if (rc == 0 && extend && end > size)
 		rc = dfs_grow(dfs, obj, end);
 	if (rc != 0 || offset >= size)
@@ -306,6 +312,6 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool ex
 	rc = hole(dfs, obj->inode, offset, len, false); /* the file may have grown meanwhile */
 	if (rc != 0 || !extend || end >= size)
 		return rc;
-	/* The size may come from a write that is yet to be cut back. */
+	/* The size may come from an unfinished write that will be cut back, so make sure of it. */
 	return dfs_grow(dfs, obj, end);
 }

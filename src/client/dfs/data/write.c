@@ -18,7 +18,8 @@
 #include "client/dfs/stream/buffered.h"
 #include "client/lib/writes.h"
 
-/* refusing: the flags of chattr that forbid this change. */
+/* Check that the object may be written. `refusing` has the flags of chattr that forbid this
+ * change. */
 static int
 access_check(dfs_t *dfs, dfs_obj_t *obj, uint32_t refusing)
 {
@@ -72,7 +73,8 @@ write_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 	return rc == 0 ? file_array(dfs, inode, ret_oh) : rc;
 }
 
-/* Leave it to the array to say whether a write has followed write_prepare(). */
+/* Let the array's epochs give the file's time, because it is not known whether a write has followed
+ * write_prepare(). */
 static void
 time_leave_to_array(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -83,8 +85,8 @@ time_leave_to_array(dfs_t *dfs, struct dfs_inode *inode)
 		atomic_store(&inode->open->exported, true);
 }
 
-/* A delayed write has an earlier time than this, which the end of the delay stores. After a refusal
- * only the array knows whether a part was written. */
+/* The time is not recorded for a delayed write, whose call was earlier: the end of the delay stores
+ * that. After a refusal, only the array knows whether a part was written. */
 int
 array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 {
@@ -94,7 +96,7 @@ array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 		atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
 	buffered_changed(inode);
 	rc = write_end(dfs, inode, rc);
-	if (dfs->helps) /* it has no write delegation of its own to go by */
+	if (dfs->helps) /* a helper has no write delegation of its own to rely on */
 		array_doubt(inode, ARRAY_TRUST_MS);
 	if (rc == 0)
 		rc = write_guard(dfs, inode);
@@ -217,8 +219,8 @@ dfs_write_part(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, const struct df
 	return rc ?: earlier->is_small ? write_run(&io) : write_direct(obj, &io, NULL);
 }
 
-/* A truncation that removes any of the data removes its last byte. The fence gives a punch that the
- * read does not see a later epoch. */
+/* A truncation that removes any of the earlier parts removes their last byte. dc_array_fence()
+ * makes sure that a punch which the read does not see gets a later epoch. */
 int
 dfs_parts_check(dfs_obj_t *obj, struct dfs_parts *earlier)
 {
@@ -276,7 +278,8 @@ write_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl)
 	return rc == 0 ? write_direct(obj, &io, NULL) : rc;
 }
 
-/* The cut comes before the requests about the inode, whose server may be the one that is away. */
+/* The writes are cut back before any request about the inode, because its server may be the one
+ * that is away. */
 int
 dfs_write_abandon(dfs_obj_t *obj, const struct dc_dead_write *writes, uint32_t nr,
 		  struct dc_cut *cut)
@@ -302,7 +305,7 @@ dfs_write_abandon(dfs_obj_t *obj, const struct dc_dead_write *writes, uint32_t n
 
 /* --- appending --- */
 
-/* Appenders that meet this often in the entry are better off with the array's append lock. */
+/* After this many conflicts in the entry, the file moves to its array, which has an append lock. */
 enum { APPEND_CONFLICTS_MAX = 2 };
 
 struct appending {
@@ -354,8 +357,8 @@ measure_trusted(struct dfs_inode *inode, struct generation_probe probe, struct m
 	return trusted;
 }
 
-/* A mount with the file's read delegation knows the end, and needs no lock because every other
- * writer recalls that first. EDIT_ARRAY: nothing was appended. */
+/* Append without the append lock. A mount with the file's read delegation knows the size, because
+ * every other writer recalls that first. EDIT_ARRAY: nothing was appended. */
 static int
 append_alone(struct appending *a, struct dfs_inode *inode, daos_handle_t oh)
 {
@@ -463,7 +466,8 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 		rc = file_enter(a.dfs, obj->inode, false);
 	if (rc != 0)
 		return rc;
-	/* A sole appender takes no lock, so only the write delegation keeps that off. */
+	/* append_alone() in another mount takes no lock, so only the write delegation keeps it from
+	 * appending in between. */
 	rc = write_refresh(a.dfs, obj->inode, &(uint64_t){0}) ?: append_array(&a, obj->inode);
 	file_leave(a.dfs, obj->inode, false);
 	return rc;

@@ -1,7 +1,8 @@
 /*
- * The functions of entry/entry.h on a mount with delegations. A change is delayed if a delegation
- * allows that. Otherwise it goes to the servers after all delayed changes, and the
- * cache follows it.
+ * Reading and changing entries on a mount with delegations. A change is delayed if a delegation
+ * allows that: it is applied to the cache, and appended to the log. Otherwise it is direct: it goes
+ * to the servers after all delayed changes, and the cache is then updated. table.h defines the
+ * terms.
  */
 #include "client/dfs/delegation/charge.h"
 #include "client/dfs/delegation/helper/hooks.h"
@@ -9,10 +10,12 @@
 
 enum { READS_MAX = 16, ATTEMPTS_MAX = 8, DOUBT_MS = 10000 };
 
-/* A transaction: of the servers, or one that runs on the cache and is delayed. */
+/* A transaction. It runs either on the servers, or on the cache so that its changes can be
+ * delayed. */
 struct txn {
 	struct list link;
 	uint64_t cookie;
+	/* `missed` is set when a delayed transaction turns out to need the servers. */
 	bool delayed, missed;
 	struct change *first, **last;
 	struct {
@@ -20,7 +23,8 @@ struct txn {
 		uint64_t change_nr;
 	} reads[READS_MAX];
 	uint32_t read_nr;
-	uint64_t outside_seq; /* the oldest change that it has read outside directories, or 0 */
+	/* The oldest delayed change that it has read in an object that is no directory, or 0. */
+	uint64_t outside_seq;
 };
 
 /* Return an id that chooses the shard of a transaction. */
@@ -64,8 +68,8 @@ txn_writes(const struct txn *t, struct slot s)
 	return false;
 }
 
-/* Lock what is needed to delay or begin a change, or to end one whose outcome is known.
- * Returns whether that is only its directory. */
+/* Take the lock that is needed to delay, begin or end a change. `known` is false at the end of a
+ * change whose outcome is unknown. Returns true if the lock is only that of the directory. */
 static bool
 change_lock(struct delegs *r, const struct change *ch, bool known)
 {
@@ -99,8 +103,9 @@ txn_miss(struct txn *t)
 	return DELEGS_MISS;
 }
 
-/* --- changes of the servers --- */
+/* --- direct changes --- */
 
+/* Make the change's item busy, so that the cache does not answer for it until the change ends. */
 static void
 direct_mark(struct delegs *r, struct change *ch)
 {
@@ -122,7 +127,8 @@ direct_mark(struct delegs *r, struct change *ch)
 	c->change_nr = ++r->counter;
 }
 
-/* No change of the slot is delayed from here on. */
+/* Begin a direct change: make its item busy, and wait until the log is stored. No change of the
+ * slot is delayed from here on. */
 static int
 direct_begin(struct delegs *r, struct change *ch)
 {
@@ -145,7 +151,8 @@ change_was_refused(int rc)
 	       rc == EXDEV;
 }
 
-/* A request that was given up may still be executed, and would recall nothing. */
+/* Empty an object's cache, give up its delegation, and ask for none for a while. A request with an
+ * unknown outcome may still be executed, and would recall nothing. */
 static void
 doubt(struct delegs *r, struct cached *c)
 {
@@ -158,7 +165,8 @@ doubt(struct delegs *r, struct cached *c)
 	deleg_leave(r, c, false);
 }
 
-/* create: the mount also refrains from the delegations that it has not had so far. */
+/* Call doubt() for a directory and its parts. With `create`, the mount also refrains from the
+ * delegations that it has not had so far. */
 static void
 slot_doubt(struct delegs *r, daos_obj_id_t dir, const char *name, bool create)
 {
@@ -168,6 +176,7 @@ slot_doubt(struct delegs *r, daos_obj_id_t dir, const char *name, bool create)
 	doubt(r, cached_find(r, deleg_part_id(dir, name, strlen(name)), create));
 }
 
+/* Update the cache after a direct change that has succeeded, or whose outcome is unknown. */
 static void
 direct_apply(struct delegs *r, const struct change *ch, int rc)
 {
@@ -212,6 +221,7 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	cached_tidy(r, c);
 }
 
+/* End the direct changes of one call, whose result is rc, and free them. */
 static void
 direct_end(struct delegs *r, struct change *first, int rc)
 {
@@ -219,7 +229,7 @@ direct_end(struct delegs *r, struct change *first, int rc)
 
 	if (first == NULL)
 		return;
-	dfs_helpers_follow(r->dfs); /* one of their changes may have come first */
+	dfs_helpers_follow(r->dfs); /* a helper's change may have come first */
 	only_dir = change_lock(r, first, first->marks && (rc == 0 || change_was_refused(rc)));
 	for (const struct change *ch = first; ch != NULL && !change_was_refused(rc); ch = ch->next)
 		direct_apply(r, ch, rc);
@@ -256,7 +266,8 @@ helper_change_begin(struct delegs *r, struct slot s, struct change *ch)
 	}
 }
 
-/* The helper does not pass on the data or the attributes that it has stored with the inode. */
+/* Update the cache with the outcome of a helper's change. The helper does not pass on the data or
+ * the attributes that it has stored with the inode. */
 static void
 outcome_apply(struct delegs *r, const struct change *ch, const struct shared_slot *slot)
 {
@@ -306,7 +317,7 @@ request_send(const struct request *q)
 			      : entry_store_over(q->s, q->th, q->old, q->e, q->more);
 }
 
-/* A mount without delegations may be the helper of one that has some. */
+/* Send the request of a mount without delegations. It may be the helper of one that has some. */
 static int
 request_send_plain(const struct request *q)
 {
@@ -319,6 +330,7 @@ request_send_plain(const struct request *q)
 	return rc;
 }
 
+/* Is the request of a kind that can be delayed? */
 static bool
 request_is_plain(const struct request *q)
 {
@@ -328,7 +340,7 @@ request_is_plain(const struct request *q)
 	       dc_right_possible(q->s.dfs->coh, q->e->oid, true);
 }
 
-/* As the servers would decide it. known is what the slot holds, or NULL. */
+/* Check the request's condition as the servers would. known is what the slot holds, or NULL. */
 static int
 condition_check(const struct request *q, const struct dfs_entry *known)
 {
@@ -345,6 +357,8 @@ condition_check(const struct request *q, const struct dfs_entry *known)
 
 enum { NEEDS_ITEM = DELEGS_MISS + 1, NEEDS_ROOM };
 
+/* Try to delay the change. NEEDS_ITEM: the entry has to be read first. NEEDS_ROOM: space has to be
+ * reserved first. */
 static int
 delay_attempt(struct delegs *r, const struct request *q, struct change *ch)
 {
@@ -372,7 +386,8 @@ delay_attempt(struct delegs *r, const struct request *q, struct change *ch)
 	return rc;
 }
 
-/* On 0 the log has the change. */
+/* Delay the change if possible. Returns 0 if the log has it, and DELEGS_MISS if it has to be
+ * direct. */
 static int
 request_delay(struct delegs *r, const struct request *q, struct change *ch)
 {
@@ -444,6 +459,7 @@ request_run(const struct request *q)
 	return rc == DELEGS_MISS ? ENOTSUP : rc;
 }
 
+/* Copy the values to the name's stand-in, if it has one (charge.h). */
 static int
 values_charge(struct slot s, daos_handle_t th, daos_obj_id_t oid, const struct entry_more *more,
 	      uint64_t flags)
@@ -491,7 +507,8 @@ entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old)
 
 /* --- reads --- */
 
-/* With the lock: the transaction depends on the object as it is now. */
+/* With the lock: record that the transaction depends on the object as it is now. Returns false if
+ * it has too many reads. */
 static bool
 read_note(struct txn *t, const struct cached *c)
 {
@@ -502,8 +519,9 @@ read_note(struct txn *t, const struct cached *c)
 	return true;
 }
 
-/* No delegation covers a slot outside the directories. It is this mount's alone for as long as its
- * last change cannot have been seen. */
+/* Read an entry from the cache for a delayed transaction. No delegation covers a slot outside the
+ * directories. Such a slot is this mount's alone for as long as no other client can have seen its
+ * last change. */
 static int
 delayed_read_attempt(struct delegs *r, struct txn *t, struct slot s, struct entry_more *more,
 		     struct dfs_entry *ret_e)
@@ -562,6 +580,7 @@ entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_
 
 /* --- transactions --- */
 
+/* Check in the cache that a directory is empty, before a delayed transaction removes it. */
 static int
 delayed_dir_check(struct delegs *r, struct txn *t, daos_obj_id_t oid)
 {
@@ -620,6 +639,7 @@ delegs_tx_miss(dfs_t *dfs, daos_handle_t th)
 	return txn_miss(txn_find(dfs->delegs, th));
 }
 
+/* Is all that the transaction has read still unchanged and covered? */
 static bool
 reads_hold(struct delegs *r, const struct txn *t)
 {

@@ -1,6 +1,8 @@
 /*
- * What the rest of libdfs needs to know of delegations (README.md). The functions of entry/entry.h
- * do most of it unseen. On a mount without delegations these do nothing.
+ * What the rest of libdfs needs to know of delegations (README.md). Most callers need only
+ * entry_read() and the three functions after it, which use the cache and the log of delayed changes
+ * by themselves. On a mount without delegations, those go straight to the servers, and the
+ * delegs_*() functions do nothing. ../dfs_types.h defines the terms.
  */
 #ifndef CLIENT_DFS_DELEGS_H
 #define CLIENT_DFS_DELEGS_H
@@ -8,10 +10,11 @@
 #include "client/dfs/entry/inode_table.h"
 #include "client/dfs/delegation/host.h"
 
-/* A result beside the errno values: only the servers can do this. */
+/* A result beside the errno values: the cache cannot do this, so the caller has to ask the
+ * servers. */
 enum { DELEGS_MISS = 1000 };
 
-/* What the delegations need of the inodes above them. */
+/* Callbacks into ../inode, which is a higher layer. */
 struct delegs_inodes {
 	/* Check that the directory still exists, or return ENOENT. */
 	int (*dir_there)(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir);
@@ -28,15 +31,17 @@ void delegs_end(dfs_t *dfs);
 
 /* --- before the servers are asked --- */
 
+/* Store all delayed changes. */
 int delegs_settle_all(dfs_t *dfs);
 /* Store the delayed changes of this object, if it has any. */
 int delegs_settle(dfs_t *dfs, daos_obj_id_t oid);
-/* Return the number of its last delayed change, or 0. */
+/* Return the number of the object's last delayed change, or 0. */
 uint64_t delegs_seq(dfs_t *dfs, daos_obj_id_t oid);
 bool delegs_is_delayed(dfs_t *dfs, daos_obj_id_t oid);
-/* The same for the data of a file's array. */
+/* Like delegs_settle() and delegs_is_delayed(), for the data of a file's array. */
 int delegs_settle_data(dfs_t *dfs, const struct dfs_inode *inode);
 bool delegs_data_is_delayed(dfs_t *dfs, const struct dfs_inode *inode);
+/* Does this mount delay changes of names at all? */
 bool delegs_delays(const dfs_t *dfs);
 
 /* --- transactions --- */
@@ -44,7 +49,7 @@ bool delegs_delays(const dfs_t *dfs);
 struct room;
 struct txn;
 
-/* Run fn on the cache and delay its changes. DELEGS_MISS: nothing was done. */
+/* Run fn as a transaction on the cache, and delay its changes. DELEGS_MISS: nothing was done. */
 int delegs_tx_delay(dfs_t *dfs, int (*fn)(dfs_t *dfs, daos_handle_t th, void *arg), void *arg);
 bool delegs_tx_is_delayed(dfs_t *dfs, daos_handle_t th);
 /* Mark such a transaction as one that cannot be delayed after all. Returns DELEGS_MISS. */
@@ -53,8 +58,8 @@ int delegs_tx_miss(dfs_t *dfs, daos_handle_t th);
  * changes. */
 int delegs_tx_begin(dfs_t *dfs, daos_handle_t th, struct txn **ret_txn);
 void delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc);
-/* Punch an object, which has to be empty if it is a directory. DELEGS_MISS: the transaction is one
- * of the servers, so the caller does that. */
+/* Punch an object, which has to be empty if it is a directory. DELEGS_MISS: the transaction runs on
+ * the servers, so the caller has to send the punch. */
 int delegs_tx_punch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid);
 
 /* --- extended attributes --- */
@@ -68,9 +73,10 @@ bool values_are_acls(const struct value *values, uint32_t nr);
 /* --- files --- */
 
 enum generation_kind {
+	/* Use only a delegation that the mount already holds. */
 	GENERATION_KNOWN,
 	GENERATION_OBTAIN, /* ask for the delegation if that is worth a request */
-	GENERATION_OPENS,  /* only one that includes the open delegation */
+	GENERATION_OPENS,  /* use only a delegation that also keeps the file open */
 };
 /* Return a number that stays the same while no other client can have changed the file's array, or
  * its inode in the side object. 0: the mount has no read delegation of the file. */
@@ -81,7 +87,8 @@ bool delegs_others_open(struct slot s);
 enum { FIRST_CHUNK_BYTES = 256 << 10 };
 /* Should the running job fetch the beginning of a file together with its size? */
 bool first_chunk_is_wanted(const dfs_t *dfs);
-/* Keep the bytes that have come with the measure of asked_ns. It takes data, which may be NULL. */
+/* Cache the first bytes of a file, which came with the request for its size that began at asked_ns.
+ * It takes ownership of data, which may be NULL. */
 void first_chunk_keep(struct dfs_inode *inode, uint64_t asked_ns, char *data, size_t len);
 
 /* Record that the size of this file is not known. Returns up to `most` files of the directory whose
@@ -98,7 +105,7 @@ struct listed_name {
 };
 struct dfs_listing {
 	uint64_t began_ns;
-	uint64_t content_nr, set_nr; /* of its directory */
+	uint64_t content_nr, set_nr; /* those of its directory's struct cached */
 	uint32_t nr;
 	struct listed_name v[];
 };
@@ -109,28 +116,31 @@ uint64_t delegs_listing_begin(struct dfs_inode *dir);
 void delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *dirs,
 			const struct dfs_entry *entries, uint32_t nr);
 /* Count the subdirectories from the cache, or return false. The count is -1 for a directory with
- * more than `most` names. */
+ * more than `most` names. After false, the caller asks the servers, and passes *ret_begun to the
+ * next function. */
 bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun);
 /* Cache the count that the servers have given since delegs_subdirs() returned `begun`. */
 void delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr);
-/* Get the time of the directory's last change, if a delegation covers it. DELEGS_MISS. */
+/* Get the time of the directory's last change. DELEGS_MISS: no delegation covers it. */
 int delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns);
-/* Cache ns as the directory's time. This mount has changed it then, or has asked the servers at
- * asked_ns. */
+/* Cache ns as the directory's time. It is the answer to a request that began at asked_ns, or with
+ * asked_ns 0 the time of this mount's own change. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
-/* Store that time with the delayed changes. False: the caller has to. */
+/* Add the directory's time ns to the log of delayed changes. Returns false if the caller has to
+ * store it. */
 bool delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns);
 
 /* --- dir_times.c --- */
 
-/* Return the time for the next change of a name in the directory; 0: that of the last one will
- * do. */
+/* Return the time that the next change of a name in the directory should carry. It is 0 if the time
+ * of the last change is recent enough. */
 uint64_t dir_time_next(dfs_t *dfs, struct dfs_inode *dir);
 /* Advance the directory's time to ns, the time that a change of a name has carried. */
 void dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns);
 /* Advance the directory's time after a change that has carried no time. */
 void dir_stamp(dfs_t *dfs, struct dfs_inode *dir);
-/* Store the time of delayed changes. exclusive: the mount still has their delegation. */
+/* Store the directory's time after delayed changes. Set `exclusive` if the mount still holds the
+ * write delegation. */
 void dir_time_store(struct dfs_inode *dir, bool exclusive);
 /* Get the time of the last change of a name, also if that is not stored yet. */
 int dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
@@ -144,14 +154,15 @@ int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_
 
 /* --- log.c --- */
 
-/* Let the log be that of this session. False: it still has changes of another. */
+/* Make the log use this session. Returns false if the mount still has delegations or changes of
+ * another one, or if the log takes no more changes. */
 bool log_adopt_session(dfs_t *dfs, uint64_t session);
 /* Append writes to the array of a file that has E_DELAYED. */
 int log_add_data(dfs_t *dfs, const struct array_data *data);
-/* Keep the room until the log has stored what it has now. */
+/* Hand reserved space to the log, which keeps it until all its present changes are stored. */
 void log_keep_room(dfs_t *dfs, struct room **room);
-/* Store the delayed changes that must be durable before a direct change. With only_calls, the
- * ends of delays and the times of directories may stay behind. */
+/* Store the delayed changes that must be durable before a direct change. With only_calls, it need
+ * not wait for those that only end a delay or store a directory's time. */
 int behind_settle(dfs_t *dfs, bool only_calls);
 /* Begin to store the changes up to seq, without waiting. */
 void log_hurry(dfs_t *dfs, uint64_t seq);

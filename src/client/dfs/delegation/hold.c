@@ -1,4 +1,7 @@
-/* Getting a delegation, claiming one for delayed changes, and giving it up. */
+/*
+ * Getting a delegation, claiming one for delayed changes, and giving it up. table.h defines the
+ * terms, and server/object/delegation/README.md the requests.
+ */
 #include "base/time_units.h"
 #include "client/dfs/delegation/delegation.h"
 #include "client/dfs/delegation/helper/hooks.h"
@@ -8,14 +11,16 @@
 enum {
 	MISSES_MIN = 2,      /* one lookup is cheaper than a delegation */
 	PART_MISSES_MIN = 6, /* more than a stat and an rmdir of a directory make */
-	GROUPS_PER_MISS = 4, /* of an extension, which are asked in one round trip */
+	/* An extension is asked after one miss for this many of its groups. They all answer in one
+	 * round trip. */
+	GROUPS_PER_MISS = 4,
 	REFUSED_MS = 1000,
 	YOUNG_MS = 500,
 	FAILED_MS = 5000,
 	CLAIM_AGAIN_MS = 200,
 	CLAIMS_AT_ONCE = 32,
-	LINKS_MANY =
-	    256, /* targets; beyond them the mount takes few delegations that need a WAIT */
+	/* With delegations at this many targets, the mount takes few more that need a WAIT. */
+	LINKS_MANY = 256,
 	NEW_NS = SECOND_NS, /* the lease of a directory that nobody else knows of */
 	BRIEF_NS = LEASE_VALID_NS(DELEG_BRIEF_MS),
 	LEASE_NS = LEASE_VALID_NS(DELEG_LEASE_MS),
@@ -135,6 +140,8 @@ kind_choose(const struct cached *c, const struct asking *a)
 								  : GET_WRITE;
 }
 
+/* Count a miss in a widened directory. Is it time to ask the groups of its extension for the
+ * delegation too? */
 static bool
 extension_is_due(struct delegs *r, struct cached *c, const struct asking *a)
 {
@@ -149,6 +156,7 @@ extension_is_due(struct delegs *r, struct cached *c, const struct asking *a)
 		   (write ? 0 : MISSES_MIN) + dir_group_nr(a->extension) / GROUPS_PER_MISS;
 }
 
+/* Should the mount send a GET now? This also counts the miss. */
 static bool
 is_worth_asking(struct delegs *r, struct cached *c, const struct asking *a)
 {
@@ -193,7 +201,8 @@ delegs_session_set(struct delegs *r, uint64_t session)
 	r->session = session;
 }
 
-/* A mount has the delegations of one session at a time. Delayed changes need one that is alive. */
+/* Get the session for a GET. -DER_BUSY: the mount still has delegations of another one. A write
+ * delegation always checks that the session is alive, because delayed changes need that. */
 static int
 session_choose(struct delegs *r, bool write, uint64_t *session)
 {
@@ -212,6 +221,8 @@ session_choose(struct delegs *r, bool write, uint64_t *session)
 	return rc;
 }
 
+/* Give a new generation to each file of the home that may have changed. `held` has the files that
+ * the mount has held without a break. */
 static void
 generations_advance(struct delegs *r, struct cached *home, const struct dc_deleg *deleg,
 		    uint64_t held)
@@ -226,6 +237,7 @@ generations_advance(struct delegs *r, struct cached *home, const struct dc_deleg
 			home->generations[key] = generation;
 }
 
+/* Record a delegation that was granted, and drop what the answer does not confirm. */
 static void
 granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64_t held,
 	uint64_t until_ns)
@@ -239,7 +251,8 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 		c->known_ns = mono_ns();
 		c->wide = deleg->wide;
 	}
-	/* The target would still know the time of any change in so young a directory. */
+	/* The target would still know the time of any change in so young a directory. It has named
+	 * none, so the directory is empty. */
 	if (deleg->time_ns == 0 && !deleg->opened && c->version == 0 && !c->wide &&
 	    c->born_ns != 0 && mono_ns() - c->born_ns < YOUNG_MS * MS_NS)
 		c->complete = c->stamp_known = true;
@@ -262,6 +275,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	r->brief_until_ns = max(r->brief_until_ns, until_ns);
 }
 
+/* Record a GET that has failed, and when to try again. */
 static void
 refused(struct cached *c, const struct dc_deleg *deleg, uint32_t kind, int rc)
 {
@@ -273,7 +287,7 @@ refused(struct cached *c, const struct dc_deleg *deleg, uint32_t kind, int rc)
 		*retry_ns = now_ns + (rc == -DER_BUSY ? REFUSED_MS : FAILED_MS) * MS_NS;
 }
 
-/* Returns whether the mount has the delegation now. */
+/* Record the answer to a GET. Returns whether the mount has the delegation now. */
 static bool
 answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint32_t kind,
 	    uint64_t sent_ns, int rc)
@@ -304,8 +318,8 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 	return rc == 0 && c->state != DELEG_LEAVING;
 }
 
-/* After an error the target may have granted any of them. One that it has not is asked for alone.
- */
+/* Record the answers for the further objects that a GET has asked for (regain.c). After an error,
+ * the target may have granted any of them. One that it has not granted is asked for alone later. */
 static void
 further_note(struct delegs *r, const struct dc_deleg *first, uint64_t sent_ns, int rc)
 {
@@ -327,7 +341,7 @@ further_note(struct delegs *r, const struct dc_deleg *first, uint64_t sent_ns, i
 	}
 }
 
-/* Send the GETs. Returns whether the mount has the delegation, and with the lock. */
+/* Send the GETs, and return whether the mount has the delegation. The lock is held on return. */
 static bool
 ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 {
@@ -377,7 +391,8 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 	return has;
 }
 
-/* Decide most cases without the lock of the mount. True: obtain() decides, and counts the miss. */
+/* Run is_worth_asking() under the lock of the object alone, which decides most cases. After true,
+ * obtain() decides again under the lock of the mount, and counts the miss. */
 static bool
 may_be_worth_asking(struct delegs *r, daos_obj_id_t id, struct asking *a)
 {
@@ -536,7 +551,8 @@ struct claiming {
 	struct deleg_unreached unreached; /* by this pass */
 };
 
-/* After a refusal the targets refuse the changes too, and the log reports that. */
+/* Send one claim. After a refusal the targets refuse the delayed changes too, and the log reports
+ * that. */
 static int
 claim_make(void *arg, uint32_t i)
 {
@@ -649,8 +665,9 @@ is_leaving(daos_obj_id_t oid, void *arg)
 	return false;
 }
 
-/* An inode with hard links is outside the directory, so all changes are stored, not only its own.
- */
+/* Wait until the log is stored and the leaving delegations are claimed. All changes are stored, and
+ * not only those of these directories, because an inode with hard links is outside its
+ * directory. */
 static void
 changes_store(struct delegs *r, const struct leaving *l)
 {
@@ -673,7 +690,8 @@ changes_store(struct delegs *r, const struct leaving *l)
 	delegs_unlock(r);
 }
 
-/* Delayed changes do not tell the target their time, and the host may not have stored it yet. */
+/* Store a directory's time before its write delegation ends. Delayed changes do not tell the target
+ * their time, and the host may not have stored it yet. */
 static int
 time_store(void *arg, uint32_t i)
 {
@@ -739,7 +757,8 @@ homes_narrow(struct delegs *r, const struct deleg_list *homes)
 	r->inodes->announce(r->dfs, is_leaving, &l);
 }
 
-/* Others may change the objects, or see them, as soon as the targets hear of the release. */
+/* Assert that the mount no longer relies on these delegations. Others may change the objects, or
+ * see them, as soon as the targets hear of the release. */
 static void
 release_check(struct delegs *r, const struct leaving *l)
 {

@@ -1,13 +1,16 @@
 /*
- * The targets at which the mount has delegations. A job for each keeps one request waiting there,
- * which renews the lease and brings the recalls.
+ * The targets at which the mount has delegations. Each has a struct link and a job. The job keeps
+ * one WAIT request at the target, which renews the leases and returns with any recalls. table.h
+ * defines the terms.
  */
 #include "client/dfs/delegation/table.h"
 
 enum {
 	LEASE_NS = LEASE_VALID_NS(DELEG_LEASE_MS),
-	LATE_MS = DELEG_WAIT_MS * 5 / 4, /* after such an answer the lease cannot tolerate a wait */
-	GONE_MS = 10, /* the target has no delegations, and some are being given up */
+	/* After an answer that took this long, the next request must not wait, or the lease could
+	 * expire. */
+	LATE_MS = DELEG_WAIT_MS * 5 / 4,
+	GONE_MS = 10, /* a pause when the target has no delegations, and some are being given up */
 	POLL_MS = 250,
 	FAILED_MS = 250,
 	DOUBT_MS = 1000,
@@ -38,8 +41,9 @@ target_lease_free(struct target_lease *s)
 
 /* --- the job --- */
 
-/* A delegation that was granted after the request left may be of a later era than the answer. An
- * answer by a newer map has to decide about all. */
+/* Give up the delegations that the target has lost, as its answer to a WAIT shows. One that was
+ * granted after the request left is kept, because it may be of a later era than the answer. That
+ * exception ends if the answer has a newer pool map. */
 static void
 losses_leave(struct link *l, uint64_t sent_ns, uint32_t map_ver, int rc)
 {
@@ -58,8 +62,8 @@ losses_leave(struct link *l, uint64_t sent_ns, uint32_t map_ver, int rc)
 	l->map_ver = max(l->map_ver, map_ver);
 }
 
-/* The WAIT at a target that is down may go without an answer for seconds. No WAIT goes to a member
- * that a claim has left out. */
+/* The mount does not wait for the answer to a WAIT here: a target that is down may not give one for
+ * seconds, and a member that a claim has left out gets no WAIT. */
 void
 links_follow_map(struct delegs *r)
 {
@@ -98,7 +102,8 @@ target_lease_find(const struct cached *c, const struct link *l, daos_obj_id_t oi
 	return NULL;
 }
 
-/* The groups of an extension name its own id. */
+/* Find the record of a recalled delegation, or return NULL. The groups of an extension name the
+ * extension's id, and not the directory's. */
 static struct cached *
 recalled_find(const struct link *l, daos_obj_id_t oid)
 {
@@ -116,8 +121,8 @@ struct narrowed {
 	uint64_t last_grant;
 };
 
-/* A home keeps only its watched files, so that a writer of the next files does not meet it again.
- */
+/* Handle one recall. Of a home, the mount keeps only the other files that have watches, so that a
+ * writer of the next files does not have to recall it again. */
 static void
 recall_follow(struct delegs *r, struct cached *c, struct recalled_files files,
 	      struct narrowed *narrowed)
@@ -139,7 +144,8 @@ recall_follow(struct delegs *r, struct cached *c, struct recalled_files files,
 	narrowed->last_grant = r->grant;
 }
 
-/* What is left in the reply's list are delegations that the mount does not know of. */
+/* Handle the recalls of a reply. Those of delegations that the mount does not know stay in the
+ * reply's list. */
 static void
 recalls_leave(struct link *l, struct deleg_rep *rep, struct narrowed *narrowed)
 {
@@ -161,7 +167,7 @@ recalls_leave(struct link *l, struct deleg_rep *rep, struct narrowed *narrowed)
 	list->nr = unknown_nr;
 }
 
-/* Returns whether the next request may wait at the target. */
+/* Send one WAIT, and handle its answer. Returns whether the next request may wait at the target. */
 static bool
 link_renew(struct link *l, bool waits, uint32_t map_ver, struct narrowed *narrowed)
 {
@@ -200,8 +206,9 @@ link_renew(struct link *l, bool waits, uint32_t map_ver, struct narrowed *narrow
 	return rc == 0 && mono_ns() - sent_ns < LATE_MS * MS_NS;
 }
 
-/* A write delegation that the target kept would get the session fenced one day, and a read
- * delegation would keep removed files from being freed. */
+/* After a release has failed, release all delegations at the target whose number is up to up_to. A
+ * write delegation that the target kept would get the session fenced one day, and a read delegation
+ * would keep removed files from being freed. */
 static void
 doubt_end(struct link *l, uint64_t up_to)
 {

@@ -1,4 +1,7 @@
-/* Answering reads from the cache, and filling it. */
+/*
+ * Answering lookups and listings from the mount's cache, and filling that cache from the servers.
+ * table.h defines the terms.
+ */
 #include "client/dfs/delegation/table.h"
 
 enum {
@@ -12,6 +15,8 @@ enum {
 	WHOLE_BYTES = 32 << 20, /* more would push each other out of the cache */
 };
 
+/* Copy a cached entry, and the body or values that `more` asks for. DELEGS_MISS: the cache lacks
+ * something. */
 static int
 item_give(const struct item *item, struct entry_more *more, struct dfs_entry *ret_e)
 {
@@ -38,7 +43,8 @@ item_give(const struct item *item, struct entry_more *more, struct dfs_entry *re
 	return 0;
 }
 
-/* A part has an item only for a subdirectory or a file, and keeps no file open. */
+/* Read an entry under the delegation of that entry alone. Such a part has an item only for a
+ * subdirectory or a regular file, and keeps no file open. */
 static int
 part_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e,
 	  struct probe *probe)
@@ -157,6 +163,8 @@ page_load(struct delegs *r, struct slot s)
 
 /* --- one entry --- */
 
+/* item_read() with the lock. *ret_loads tells whether a miss makes it worth reading another page of
+ * the directory. */
 static int
 lookup(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e,
        struct probe *probe, bool *ret_loads)
@@ -173,7 +181,8 @@ lookup(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entr
 	return rc;
 }
 
-/* The kernel may keep a file's attributes, and does not hear when a library's change ends. */
+/* May the part cache this entry? Not for a file that is being changed: the kernel may keep its
+ * attributes, and does not hear when an interception library's change ends. */
 static bool
 part_may_have(struct delegs *r, struct slot s, const struct dfs_entry *e)
 {
@@ -184,6 +193,8 @@ part_may_have(struct delegs *r, struct slot s, const struct dfs_entry *e)
 	       (S_ISDIR(e->mode) || (S_ISREG(e->mode) && (item == NULL || item->busy_nr == 0)));
 }
 
+/* Cache what the servers have answered, unless the object has changed since the probe. e is NULL if
+ * the name does not exist. */
 static void
 fill(struct delegs *r, struct slot s, const struct probe *probe, const struct dfs_entry *e,
      const struct entry_more *more)
@@ -262,7 +273,8 @@ is_next(const struct item *item)
 	return false;
 }
 
-/* Programs that sort or shuffle the names follow no order that the mount knows. */
+/* Does the program seem to read all files of the directory? One that sorts or shuffles the names
+ * follows no order that the mount knows. */
 static bool
 is_read_whole(const struct item *item)
 {
@@ -273,7 +285,7 @@ is_read_whole(const struct item *item)
 	       name_nr * item->e.body_len <= WHOLE_BYTES;
 }
 
-/* With the lock. */
+/* With the lock: choose the small files whose data is fetched together with that of a->s. */
 static void
 ahead_choose(struct delegs *r, struct ahead *a)
 {
@@ -312,7 +324,7 @@ ahead_fetch(void *arg, uint32_t i)
 	return 0;
 }
 
-/* Read the slot's file and those after it in one round trip. False: that has not happened. */
+/* Read the slot's file and those after it in one round trip. Returns whether it has. */
 static bool
 ahead_load(struct delegs *r, struct slot s, uint64_t change_nr)
 {
@@ -361,7 +373,8 @@ slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 
 /* --- whole directories --- */
 
-/* With the lock. */
+/* With the lock: return the directory's record if the cache has all its entries, and otherwise
+ * NULL. */
 static struct cached *
 whole_find(struct delegs *r, const struct dfs_inode *dir)
 {
@@ -478,7 +491,8 @@ delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *d
 	table_trim_if_full(r);
 }
 
-/* With the lock. A count may or may not include a change that is under way, whose end clears it. */
+/* With the lock: get the number of subdirectories from the part that covers it. A count may or may
+ * not include a change that is under way, whose end clears it. */
 static bool
 subdirs_of_part(struct delegs *r, daos_obj_id_t dir, int *ret_nr, uint64_t *ret_begun)
 {

@@ -1,7 +1,8 @@
 /*
- * The mount's reports to the management service. After a failure, they tell the targets that the
- * mount no longer uses the delegations of the failed one, so no change has to wait for their leases
- * to expire.
+ * The mount's reports to the management service. After a target has failed, they show that the
+ * mount no longer uses the delegations which that target had granted. No change then has to wait
+ * for those leases to expire. server/object/delegation/README.md has the protocol, and table.h the
+ * terms.
  *
  * The mount uses a delegation only within DELEG_REPORT_MS of a report that it holds some. It
  * accepts no lease by an older pool map than it has confirmed, or than the service had at that
@@ -15,6 +16,7 @@
 
 #define LEASE_NS LEASE_VALID_NS(DELEG_REPORT_MS)
 
+/* Does the service count the mount as a holder of delegations, for certain? */
 static bool
 is_holder(const struct delegs *r)
 {
@@ -60,7 +62,8 @@ is_confirmed(const struct delegs *r)
 	return true;
 }
 
-/* A mount that gets and releases one delegation after the other does not report each time. */
+/* Has the mount had no delegation for a while? The pause keeps a mount that gets and releases one
+ * after the other from reporting each time. */
 static bool
 is_idle(const struct delegs *r)
 {
@@ -130,14 +133,15 @@ report_is_owing(const struct delegs *r)
 	return !list_empty(&r->leaving[true]) || !list_empty(&r->releasing[true]) || is_claiming(r);
 }
 
-/* A host that is ending does not empty its caches, so its mount confirms nothing more. */
+/* Is the mount or its host ending? Such a host does not empty its caches, so the mount confirms no
+ * further pool map. */
 static bool
 is_ending(const struct delegs *r)
 {
 	return r->ending || r->ops->ending(r->host);
 }
 
-/* It releases the lock meanwhile. */
+/* Send a report, and record the answer. The caller holds the lock, which is released meanwhile. */
 static int
 report_send(struct delegs *r, bool idle)
 {

@@ -1,4 +1,7 @@
-/* The cached objects and their items, within a bound. */
+/*
+ * The cache's records of objects and of their entries, and the bound on their memory. table.h has
+ * the structs, and defines the terms.
+ */
 #include "client/dfs/delegation/table.h"
 
 #include "client/dfs/core/cache_size.h"
@@ -51,7 +54,8 @@ blob_assign(struct delegs *r, struct blob **place, struct blob *b)
 	*place = b;
 }
 
-/* e is the entry for ITEM_PRESENT, and otherwise NULL. */
+/* Set an item's state, and update the counts of its object. e is the entry for ITEM_PRESENT, and
+ * otherwise NULL. */
 static void
 state_set(struct item *item, enum item_state state, const struct dfs_entry *e)
 {
@@ -190,7 +194,8 @@ parts_clear(struct delegs *r, const struct change *ch)
 		cached_clear(r, part);
 }
 
-/* All threads share the lists, so their order may be off by this much. */
+/* A use moves a record to the end of the lists at most once in this time, because all threads share
+ * the lists. */
 enum { SORT_MS = 100 };
 
 static void
@@ -287,8 +292,8 @@ table_outdate(struct delegs *r)
 	}
 }
 
-/* A large directory gives up the data of files first, because each create would cost a lookup
- * without its names. Returns whether that has made enough room. */
+/* Drop the cached data of a directory's small files. Returns whether that has freed enough memory.
+ * The names stay, because without them each create would cost a lookup. */
 static bool
 bodies_drop(struct delegs *r, struct cached *c)
 {

@@ -1,7 +1,22 @@
 /*
- * The state of a mount's delegations. delegs_lock() allows any access to it, and excludes all other
- * threads. The common calls take only object_lock(). Neither is held across a call that waits, or
- * one that takes another lock of libdfs than that of the access times.
+ * The state of a mount's delegations, and the functions that the files of this folder share.
+ * README.md has the invariants, and server/object/delegation/README.md the protocol with its
+ * requests GET, WAIT and RELEASE. ../dfs_types.h defines the terms of libdfs. Further terms are:
+ *
+ * - A tenure is the time for which the mount holds one delegation without a break.
+ * - A part is a delegation of one entry of a directory, of its time, or of its number of
+ *   subdirectories. A page delegation is a part of a file's home.
+ * - A change is delayed if it waits in the log, and direct if it goes to the servers at once.
+ *   Changes in the log have ascending numbers, called seq.
+ * - An item is busy while a direct change of its entry is under way.
+ * - A claim tells the targets of a write delegation that they do not know: that of a new directory,
+ *   or one that they may have lost.
+ * - A brief delegation lasts 500 ms, and is not renewed.
+ * - A target begins a new era when it revokes a delegation of the session, or has had none.
+ *
+ * delegs_lock() allows any access to the state, and excludes all other threads. The common calls
+ * take only object_lock(). Neither is held across a call that waits, or one that takes another lock
+ * of libdfs than that of the access times.
  */
 #ifndef CLIENT_DFS_DELEGS_TABLE_H
 #define CLIENT_DFS_DELEGS_TABLE_H
@@ -34,7 +49,7 @@ enum { ACL_NR = 2 }; /* the access ACL and the default one */
 
 enum item_state { ITEM_UNKNOWN, ITEM_ABSENT, ITEM_PRESENT, ITEM_STATE_NR };
 
-/* What a slot holds, with this mount's delayed changes. */
+/* The cached state of one name: its entry, including this mount's delayed changes. */
 struct item {
 	struct hnode node;
 	struct list link;
@@ -59,12 +74,13 @@ enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 /* What a GET asks for, as bits. A refusal of one kind does not hold up the others. */
 enum get_kind { GET_READ = 0, GET_WRITE = 1, GET_EXTENSION = 2, GET_KIND_NR = 4 };
 
-/* An object that has items, a part of a directory, or a home. Of the objects, only a directory and
- * the superblock can have a delegation. */
+/* The cache's record of an object, of a part of a directory, or of a home. It has the items and the
+ * state of the delegation. Of the objects, only a directory and the superblock can have a
+ * delegation. */
 struct cached {
 	struct hnode node;
 	struct list by_use;
-	struct list of_state; /* delegs.held by use, delegs.leaving or delegs.releasing */
+	struct list of_state; /* in delegs.held, delegs.leaving or delegs.releasing */
 	struct list of_claims;
 	daos_obj_id_t oid;
 	uint32_t pin_nr;
@@ -75,19 +91,23 @@ struct cached {
 	bool loading, removed, stamp_known;
 	bool listed;           /* by a program */
 	bool ahead;            /* a walk has fetched it, and no program has used it yet */
-	daos_anchor_t *anchor; /* of the names that are yet to be read; NULL: the first */
-	uint64_t version;      /* that the target gave for the items; 0: they are of none */
+	daos_anchor_t *anchor; /* where the listing of its names goes on; NULL: at the start */
+	uint64_t version; /* the target's version of the object that the items show; 0: unknown */
 	struct dc_deleg_target grantor; /* that target */
-	uint64_t known_ns;              /* since when they are of that version */
+	uint64_t known_ns;              /* since when the items have been of that version */
+	/* The directory's time. It is complete only with stamp_known. */
 	uint64_t stamp_ns;
-	uint64_t logged_stamp_ns;   /* the time in the last CHANGE_STAMP of the directory */
-	uint64_t born_ns;           /* when this mount has created the directory, or 0 */
-	uint64_t change_nr;         /* another number after any change of the items */
-	uint64_t set_nr;            /* how often one has got a state or an entry */
-	uint64_t content_nr;        /* another change_nr when they are dropped */
-	uint64_t cleared_nr;        /* dfs_shared.posted_nr at that moment */
-	uint64_t seq;               /* of its last delayed change */
-	uint32_t busy_nr, punch_nr; /* changes of the servers under way: all, and of the whole */
+	uint64_t logged_stamp_ns; /* the time in the last CHANGE_STAMP of the directory */
+	uint64_t born_ns;         /* when this mount has created the directory, or 0 */
+	uint64_t change_nr;       /* gets a new value at every change of the object */
+	uint64_t set_nr;          /* counts how often an item has got a state or an entry */
+	uint64_t content_nr;      /* gets a new value whenever the items are dropped */
+	uint64_t cleared_nr;      /* dfs_shared.posted_nr at that moment */
+	uint64_t seq;             /* the number of its last delayed change */
+	/* Direct changes that are under way: all of them, and the punches of the whole object. */
+	uint32_t busy_nr, punch_nr;
+	/* The lookups that the cache could not answer, and how many more lookups also fetch a small
+	 * file's data. */
 	uint32_t miss_nr, body_credit;
 	uint32_t body_miss_nr;   /* reads of small files that have waited for the servers */
 	uint32_t size_miss_nr;   /* the same for the sizes of larger ones */
@@ -99,34 +119,43 @@ struct cached {
 
 	/* A widened directory (extension.c): */
 	daos_obj_id_t extension;    /* nil until its groups have granted a delegation */
-	uint64_t *group_versions;   /* that they gave for the items */
+	uint64_t *group_versions;   /* the version that each group gave for the items */
 	uint32_t extension_miss_nr; /* requests that their delegations could have spared */
 	/* The directory's inode, while the tenure covers the extension. The reference keeps the
 	 * layout known. */
 	struct dfs_inode *extended;
 
 	uint8_t state; /* enum tenure */
+	/* A GET is under way. A recall has come, but the delegation cannot be given up yet. */
 	bool getting, recalled;
-	bool draining; /* it has to be given up, but the host or the log may still rely on it */
-	bool write;    /* a target may have granted the write delegation, ... */
-	bool writable; /* ... all have, and the directory exists */
-	uint8_t
-	    claim; /* DELEG_NEW or DELEG_RECLAIM: the targets have yet to hear of that delegation */
-	/* Not 0: the map of its last claim. Members that were absent in that do not know it. */
+	/* The delegation has to be given up, but the host or the log may still rely on it. */
+	bool draining;
+	bool write;    /* a target may have granted the write delegation */
+	bool writable; /* all targets have granted it, and the directory exists */
+	/* DELEG_NEW or DELEG_RECLAIM while the targets have yet to get a claim, and otherwise 0. */
+	uint8_t claim;
+	/* If not 0, the pool map version of the last claim. Members that were absent in that map do
+	 * not know of the delegation. */
 	uint32_t claimed_ver;
 	uint32_t tenure;
 	uint64_t claim_seq; /* the changes from this one on need the claim */
 	uint64_t grant, used_ns;
 	uint64_t sorted_ns; /* when a use last moved it in the lists */
-	uint64_t until_ns;  /* of the last GET; without a tenure, that of a brief delegation */
+	/* The end of the lease from the last GET. Without a tenure, that is a brief delegation. */
+	uint64_t until_ns;
+	/* After a refusal: the earliest time for another GET of each kind. */
 	uint64_t retry_ns[GET_KIND_NR];
 	struct list target_leases;
 	struct list watches;
-	daos_obj_id_t file;     /* a page delegation: its file, */
-	uint32_t told_nr;       /* the changes that the host is following, */
-	uint64_t told;          /* and the number of the last */
-	uint32_t ranges_nr;     /* the lists of ranges for this grant; 0: it hears of all changes */
-	struct delay *delay;    /* a home that stands for this; it is held until that has ended */
+	daos_obj_id_t file; /* for a page delegation: its file */
+	uint32_t told_nr;   /* the changes by other clients that the host is still applying */
+	uint64_t told;      /* the home's number of the last such change */
+	/* How many lists of ranges the mount has sent under this grant. 0: it hears of all
+	 * changes. */
+	uint32_t ranges_nr;
+	/* For a home that stands for a file's delayed writes: that delay. The delegation is held
+	 * until the delay ends. */
+	struct delay *delay;
 	uint64_t generations[]; /* a home: one for each file */
 };
 
@@ -139,7 +168,8 @@ struct target_lease {
 	uint64_t era, since_ns;
 };
 
-/* A target at which the mount has delegations. Its job renews them, and frees it. */
+/* A target at which the mount has delegations. One job renews them all, and frees this struct when
+ * none is left. */
 struct link {
 	struct list link;
 	struct delegs *delegs;
@@ -149,38 +179,42 @@ struct link {
 	uint64_t era, until_ns;
 	uint64_t lease_ns; /* the latest until_ns, which a loss does not reset */
 	uint64_t told;     /* the number of the last change that the target has told in this era */
-	uint32_t
-	    map_ver; /* by this pool map the target knew all delegations that are not leaving */
+	/* Under this pool map version, the target knew all delegations that are not being given
+	 * up. */
+	uint32_t map_ver;
 	uint32_t pin_nr;
 	bool doubt; /* a release has failed */
 };
 
 enum change_kind { CHANGE_PUT, CHANGE_REMOVE, CHANGE_PUNCH, CHANGE_DATA, CHANGE_STAMP };
 
-/* One write. Those of a call have one seq, and are stored together or not at all. */
+/* One change of an entry, an object or an array. The delayed changes of a call have one seq, and
+ * are stored together or not at all. */
 struct change {
 	struct change *next;
 	uint64_t seq, made_ns;
 	const struct obj_caller *caller; /* may be NULL */
 	uint8_t kind;
 	bool born;       /* a new file or directory */
-	bool is_silent;  /* the end of a delay, or the time of a directory */
-	bool of_file;    /* the slot has no directory, before or afterwards */
+	bool is_silent;  /* no call has made it: it ends a delay, or stores a directory's time */
+	bool of_file;    /* the slot holds no directory, before or after the change */
 	bool inserts;    /* the slot was empty */
 	bool of_widened; /* it was delayed in a widened directory */
-	bool marks;      /* a change of the servers: it has made its item busy */
+	bool marks;      /* for a direct change: it has made its item busy */
 	daos_obj_id_t oid;
-	struct dfs_inode
-	    *inode;         /* counted: the slot's directory or NULL; the file of CHANGE_DATA */
+	/* The slot's directory or NULL, and for CHANGE_DATA the file. The change holds a
+	 * reference. */
+	struct dfs_inode *inode;
 	struct dfs_entry e; /* CHANGE_STAMP: only mtime */
 	struct blob *body;  /* NULL: the stored one stays. CHANGE_DATA: the data of the ranges. */
 	struct blob *acls[ACL_NR]; /* likewise; an empty one is removed */
 	bool hides_xattrs;         /* it writes values that the cache does not follow */
 	daos_range_t *ranges;
 	uint32_t range_nr;
-	uint32_t cut_len;  /* of a body that the entry no longer has */
-	uint32_t bytes;    /* change_bytes(), once it is in the log */
-	struct room *room; /* that the servers have granted, also for earlier changes */
+	uint32_t cut_len; /* the length of a body that the entry has lost */
+	uint32_t bytes;   /* change_bytes(), once it is in the log */
+	/* Space that the servers have reserved for it, and perhaps for earlier changes. */
+	struct room *room;
 	bool has_room;
 
 	/* For batch.c alone: */
@@ -192,6 +226,7 @@ struct change {
 	char name[];
 };
 
+/* The background jobs (jobs.c). Giving up a delegation has two steps: see delegs_leave(). */
 enum job {
 	JOB_KEEP,
 	JOB_STORE,
@@ -211,11 +246,13 @@ struct job_state {
 
 /* What the management service knows of the session's delegations (report.c). */
 struct report {
-	uint64_t sent_ns; /* of the last report that has made it a holder; 0: it is none */
+	/* When the mount last reported that it holds delegations. 0: the service does not count it
+	 * as a holder. */
+	uint64_t sent_ns;
 	uint64_t ticket;
-	uint32_t map_ver; /* that it has confirmed */
+	uint32_t map_ver; /* the newest pool map that the mount has confirmed */
 	uint32_t claimed_ver;
-	bool idle; /* the service may have heard that it has no delegation */
+	bool idle; /* the service may have heard that the mount has no delegation */
 	bool claims;
 	struct deleg_unreached unreached;
 };
@@ -239,7 +276,8 @@ struct delegs {
 	pthread_mutex_t lock;
 
 	struct deleg_shard shards[DELEG_SHARD_NR], *enabled;
-	/* For first_chunks, and the order of by_use and held. It comes last. */
+	/* Guards first_chunks, and the order of by_use and held. It is taken after all other
+	 * locks. */
 	pthread_mutex_t use_lock;
 	struct list first_chunks; /* the oldest first */
 	_Atomic size_t first_chunk_bytes;
@@ -254,20 +292,23 @@ struct delegs {
 	uint64_t grant, retry_ns;
 	struct list held, leaving[2], releasing[2], claims, links;
 	uint32_t deleg_nr, getting_nr, link_nr;
-	uint32_t
-	    streak_nr; /* copies that were confirmed in close succession, and when the last was */
+	/* How many cached copies the targets have confirmed in close succession, and when the last
+	 * was (regain.c). */
+	uint32_t streak_nr;
 	uint64_t streak_ns;
 	struct report report;
-	struct deleg_unreached unreached; /* by the last attempt of any claim that is left */
-	uint64_t leave_seq;   /* the write delegations that are leaving wait for this change */
-	uint64_t progress_ns; /* when it last got closer to releasing one, or had none to give up */
+	struct deleg_unreached unreached; /* the ranks that open claims have failed to reach */
+	uint64_t leave_seq; /* the write delegations that are leaving wait for this change */
+	/* When the mount last got closer to releasing a write delegation, or had none to give
+	 * up. */
+	uint64_t progress_ns;
 	bool reporting;
 	uint32_t map_ver;      /* the newest pool map that it knows of */
-	uint32_t followed_ver; /* of links_follow_map() */
+	uint32_t followed_ver; /* the last one that links_follow_map() has handled */
 	uint32_t draining_nr;
-	uint32_t brief_ver;      /* no brief delegation is by an older map, */
-	uint64_t brief_until_ns; /* and none lasts longer */
-	uint64_t granted_ns;     /* of the last delegation; 0: one has been lost since */
+	uint32_t brief_ver;      /* no brief delegation was granted under an older pool map */
+	uint64_t brief_until_ns; /* when the last brief delegation ends */
+	uint64_t granted_ns; /* when the last delegation was granted; 0: one has been lost since */
 	struct job_state jobs[JOB_NR];
 	_Atomic bool ending;
 
@@ -279,14 +320,14 @@ struct delegs {
 	_Atomic uint64_t seq, call_seq; /* of the last change, and the last that is not silent */
 	uint64_t closed_seq; /* others may see the changes up to this one at any moment */
 	_Atomic uint64_t wanted_seq;
-	_Atomic uint64_t stored_seq; /* or lost */
+	_Atomic uint64_t stored_seq; /* the changes up to this one are stored, or lost */
 	uint32_t batch_nr;           /* the most changes in a batch */
 	_Atomic uint32_t failure_nr, loss_nr;
-	_Atomic int loss_err;        /* of the last, for programs */
+	_Atomic int loss_err;        /* the error of the last loss, as programs get it */
 	_Atomic uint64_t failing_ns; /* since when the servers do not answer; 0: they do */
 	_Atomic bool losing;         /* the log is being dropped, so nothing is delayed */
-	/* Of the job that stores it: the last arrays. A new handle would have to ask which groups
-	 * are in use. */
+	/* The arrays that the job which stores the log has written last. It keeps them open,
+	 * because a new handle would have to ask which groups are in use. */
 	struct log_array {
 		daos_obj_id_t oid;
 		daos_handle_t oh;
@@ -364,7 +405,7 @@ void parts_clear(struct delegs *r, const struct change *ch);
 void cached_use(struct delegs *r, struct cached *c);
 /* Drop the items that are neither busy nor delayed. */
 void cached_clear(struct delegs *r, struct cached *c);
-/* Free it if it is of no use. */
+/* Free the record if it is idle, and either its object is removed or cannot have a delegation. */
 void cached_tidy(struct delegs *r, struct cached *c);
 struct item *item_find(struct delegs *r, struct cached *c, const char *name, bool create);
 /* Cache an entry, or its absence if e is NULL. If body is NULL, the known body stays as long as it
@@ -382,18 +423,20 @@ void table_free(struct delegs *r);
 
 /* --- hold.c --- */
 
+/* What a caller of deleg_obtain() needs a delegation for. That decides whether a GET is worth
+ * sending. */
 enum want {
 	WANT_KNOWN,
 	WANT_NAME,
 	WANT_TIME,
 	WANT_ALL,
-	WANT_AHEAD, /* no call waits for it */
+	WANT_AHEAD, /* a directory that is fetched ahead; no call waits for it */
 	WANT_WRITE,
 	WANT_FILE,
 	WANT_PAGES,
 	WANT_PART,
-	WANT_ENTRY,       /* such a part, without waiting for misses */
-	WANT_PAGED_ENTRY, /* the same, although it keeps changing */
+	WANT_ENTRY,       /* the part for an entry, at once instead of after some misses */
+	WANT_PAGED_ENTRY, /* the same, even if the entry keeps changing */
 	/* These extend the read delegation of a widened directory: after some misses, and at once.
 	 */
 	WANT_EXTENSION,
@@ -410,8 +453,8 @@ bool deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key);
 bool deleg_obtain_pages(struct delegs *r, daos_obj_id_t file, daos_obj_id_t data);
 /* With the lock: return when the delegation's lease ends, or 0 if the mount does not hold it. */
 uint64_t deleg_until(const struct delegs *r, const struct cached *c);
-/* With the lock: does the delegation keep others from changing the object, and also from seeing
- * it? */
+/* With the lock: deleg_holds() tells whether the delegation keeps others from changing the object.
+ * deleg_lets_delay() tells whether the mount may also delay changes of it. */
 bool deleg_holds(const struct delegs *r, const struct cached *c);
 bool deleg_lets_delay(const struct delegs *r, const struct cached *c);
 /* With the lock: assume the delegation of a directory that the delayed change seq creates. */
@@ -421,8 +464,9 @@ void deleg_leave(struct delegs *r, struct cached *c, bool lost);
 /* Stop relying on the files that these homes no longer cover, before their target is told. */
 void homes_narrow(struct delegs *r, const struct deleg_list *homes);
 void claims_make(struct delegs *r);
-/* Stop relying on some delegations; then tell their targets. The first step never waits for the
- * second, whose requests the targets may hold up until the mount has reported. */
+/* The two steps of giving up delegations. delegs_leave() stops relying on them, and
+ * delegs_release() then tells their targets. The first step never waits for the second, whose
+ * requests the targets may hold up until the mount has reported. */
 void delegs_leave(struct delegs *r, bool write);
 void delegs_release(struct delegs *r, bool write);
 
@@ -432,7 +476,8 @@ struct extension_get;
 
 /* Returns the id of the directory's extension. It is nil if the mount knows of none. */
 daos_obj_id_t extension_known(const struct dfs_inode *dir);
-/* Make sure of that id, and of the layout. -DER_BUSY: the directory has not widened. */
+/* Get that id for certain, by reading the layout if need be. -DER_BUSY: the directory has not
+ * widened. */
 int extension_learn(struct delegs *r, const struct cached *c, struct dfs_inode *dir,
 		    daos_obj_id_t *ret_oid);
 /* Send the GET of the base to every group of the extension oid. NULL: no memory. */
@@ -457,7 +502,8 @@ uint64_t watched_files(const struct cached *c);
 /* End the watches of these files of a home. A directory or a part counts as all files. */
 void watches_end(struct delegs *r, struct cached *c, struct recalled_files files,
 		 uint64_t until_ns);
-/* Have the host follow a change that the link's target has told of. */
+/* Start a job in which the host applies another client's change of a file's pages. The link's
+ * target has reported the change. */
 void pages_change_follow(struct link *l, struct deleg_ref change, struct recalled_files range);
 
 /* --- report.c --- */
@@ -505,10 +551,10 @@ struct page {
 	uint32_t nr;
 };
 
-/* What a read that the cache could not answer has to know. */
+/* What a lookup in the cache has found out, for the request that follows a miss. */
 struct probe {
 	uint64_t seq;       /* wait for this change before asking the servers */
-	uint64_t change_nr; /* not 0: a delegation covers the answer */
+	uint64_t change_nr; /* cached.change_nr at the lookup; 0: no delegation covers the answer */
 	daos_obj_id_t of;   /* the cached object that has the item */
 	bool opens;         /* that delegation includes the open one */
 	bool lacks_groups;  /* deleg_lacks_groups() */
@@ -520,7 +566,7 @@ int item_read(struct delegs *r, struct slot s, struct entry_more *more, struct d
 	      struct probe *ret_probe);
 /* entry_read() outside a transaction. */
 int slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e);
-/* Read one more page of the slot's directory. False: that has not happened. */
+/* Read one more page of the slot's directory into the cache. Returns whether it has. */
 bool page_load(struct delegs *r, struct slot s);
 /* With the lock: cache a page that the delegation covers. False: there is no memory. */
 bool page_add(struct delegs *r, struct cached *c, const struct page *p);
@@ -534,7 +580,8 @@ struct first_page *first_page_create(struct delegs *r, const struct cached *c,
 				     struct dfs_inode *dir);
 /* dc_right_get(), and the reads. */
 int first_page_ask(struct first_page *p, struct dc_deleg *deleg);
-/* Before the grant is noted: may the mount use the answers? p may be NULL. */
+/* May the mount cache what the reads have returned? Call it before the grant is recorded. p may be
+ * NULL. */
 bool first_page_is_current(const struct first_page *p, const struct cached *c);
 void first_page_note(struct delegs *r, struct cached *c, const struct first_page *p);
 
@@ -547,7 +594,7 @@ void walk_earn(struct delegs *r);
 
 /* --- first_chunk.c --- */
 
-/* Free those that nobody has read in time, or all. */
+/* Free the fetched beginnings of files that nobody has read in time, or all of them. */
 void first_chunks_trim(struct delegs *r, bool all);
 
 /* --- change.c --- */
@@ -556,7 +603,7 @@ void first_chunks_trim(struct delegs *r, bool all);
 bool change_was_refused(int rc);
 /* Make the item of a helper's change busy. ch NULL: there is no memory for following it. */
 void helper_change_begin(struct delegs *r, struct slot s, struct change *ch);
-/* Apply its outcome. slot NULL: nobody knows that. */
+/* Apply the outcome of a helper's change to the cache. slot is NULL if the outcome is unknown. */
 void helper_change_end(struct delegs *r, struct change *ch, const struct shared_slot *slot);
 
 /* --- time.c; with the lock --- */
@@ -585,7 +632,8 @@ struct change *change_new(struct slot s, enum change_kind kind, const struct dfs
 			  const struct entry_more *more);
 /* Without the lock: free a chain. */
 void changes_free(dfs_t *dfs, struct change *first);
-/* Without the lock: get room for a chain, so that it can be appended. False: there is none. */
+/* Without the lock: reserve space on the servers for a chain of changes, so that it can be
+ * appended. Returns false if there is none. */
 bool changes_reserve(struct delegs *r, struct change *first);
 /* With the locks of their objects: apply the changes of one call to the items, and append them.
  * False: they cannot be delayed. */
@@ -603,8 +651,9 @@ void log_store(struct delegs *r);
 
 /* --- batch.c --- */
 
-/* Store the changes from first to last in one transaction. repeats: the servers may have some of
- * them. apart: write the data of arrays beforehand. Returns an errno value. */
+/* Store the changes from first to last in one transaction. With `repeats`, an earlier attempt may
+ * have stored them. With `apart`, the data of arrays is written beforehand, outside the
+ * transaction. Returns an errno value. */
 int batch_store(struct delegs *r, struct change *first, const struct change *last, bool repeats,
 		bool apart);
 /* Close the arrays that batches have left open. */

@@ -1,23 +1,26 @@
 /*
- * Watches. The kernel uses a mapped page without asking, so the host has to hear when the file may
- * change. A watch ties the file to the delegation that such a change recalls, and keeps that in
- * use. One WAIT renews all delegations at a target, so a watched file causes no request of its own.
+ * Watches on open files whose pages the kernel caches (host.h). The kernel uses a mapped page
+ * without asking, so the host has to hear when the file may change. A watch ties the file to the
+ * delegation that such a change recalls, and keeps that in use. One WAIT renews all delegations at
+ * a target, so a watched file causes no request of its own.
  */
 #include "client/cont/adopt.h"
 #include "client/dfs/delegation/table.h"
 #include "proto/feature.h"
 
-/* What a change of the file's data recalls: its home, or else its entry and its directory. */
+/* The delegations that a change of a file's data recalls: that of its home, or for a small file in
+ * a directory those of its entry and of the directory. */
 struct cover {
 	daos_obj_id_t home;
 	daos_obj_id_t data; /* the object that the writers of a home's file change */
 	uint64_t key;
 	bool needs_pages;      /* as in struct dfs_watch */
-	struct dfs_inode *dir; /* counted; NULL: the home counts */
+	struct dfs_inode *dir; /* holds a reference; NULL: the home covers the file */
 	char name[DFS_MAX_NAME + 1];
 };
 
-/* Returns false if the file can change without any recall. Otherwise the caller puts the dir. */
+/* Find what covers the file. Returns false if the file can change without any recall. Otherwise the
+ * caller releases ret_cover->dir. */
 static bool
 cover_get(const dfs_obj_t *obj, struct cover *ret_cover)
 {
@@ -43,7 +46,8 @@ cover_get(const dfs_obj_t *obj, struct cover *ret_cover)
 	return ret_cover->dir != NULL;
 }
 
-/* With the lock of the cover's object: its entry, or its page delegation. */
+/* With the lock of the cover's object: return the record of the entry's part, or of the file's page
+ * delegation. */
 static struct cached *
 cover_part(struct delegs *r, const struct cover *cover)
 {
@@ -51,7 +55,8 @@ cover_part(struct delegs *r, const struct cover *cover)
 				  : cached_find(r, deleg_pages_id(cover->home, cover->key), false);
 }
 
-/* No take would reach the holder of a read delegation. */
+/* Is the home's read delegation enough for a watch? Not if the file has exclusive pages, because
+ * takes reach only the holders of page delegations. */
 static bool
 home_suffices(const struct cached *home, const struct cover *cover)
 {
@@ -194,8 +199,8 @@ watch_unlink(dfs_t *dfs, struct dfs_watch *watch)
 	watch->by = (daos_obj_id_t){0};
 }
 
-/* An entry outlasts the changes of other names, so it is better than its directory. A home costs
- * the writers less than a page delegation. */
+/* The watch prefers an entry's delegation to its directory's, because changes of other names do not
+ * recall it. It prefers a home's to a page delegation, which costs the writers more. */
 bool
 dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages)
 {
@@ -350,7 +355,8 @@ struct following {
 	uint64_t number;
 };
 
-/* A delegation without a watch is given up, so that the writer need not tell again. */
+/* Have the host apply another client's change, and then acknowledge that to the home. A delegation
+ * without a watch is given up, so that the writer need not report its next changes. */
 static void
 following_run(void *arg)
 {
@@ -453,7 +459,8 @@ dfs_ranges_are_possible(dfs_obj_t *obj)
 	return obj->dfs->delegs != NULL && dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_11);
 }
 
-/* Return the last turn of the file's page delegation, after adding to their number. */
+/* Add nr to the count of lists of ranges under the file's page delegation, and return the last
+ * turn. It is all zeros without that delegation. */
 static struct dfs_ranges_turn
 turn_advance(dfs_obj_t *obj, uint32_t nr)
 {

@@ -1,4 +1,7 @@
-/* Directory entries as they are stored. FORMAT.md describes the bytes. Results are errno values. */
+/*
+ * Reading and writing directory entries on the servers, without any cache. FORMAT.md describes the
+ * bytes, and ../dfs_types.h defines the terms. Results are errno values.
+ */
 #ifndef CLIENT_DFS_ENTRY_ENTRY_H
 #define CLIENT_DFS_ENTRY_ENTRY_H
 
@@ -9,11 +12,13 @@
 #define LOCKS_AKEY   "DFS_LOCKS"
 #define XATTR_PREFIX "x:"
 
-/* A request that may get the open delegation of a file (inode/opens.h). */
+/* The state of a request that reads or creates an entry, and may also get the file's open
+ * delegation (../inode/opens.h). */
 struct opening {
 	struct dc_note note;
-	bool found; /* the inode was in that slot */
+	bool found; /* the request has found the inode in its slot */
 	uint64_t began_ns;
+	/* The value of dfs.left_nr when the request began. */
 	uint32_t left_nr;
 };
 
@@ -27,20 +32,27 @@ struct array_data {
 
 /* What is read or written in the same request as the inode. */
 struct entry_more {
-	/* To read: room for DFS_SMALL_MAX bytes. To write: bytes from .. to of it. May be NULL. */
+	/* The body, or NULL. For a read it is a buffer of DFS_SMALL_MAX bytes. A write stores its
+	 * bytes between the offsets `from` and `to`. */
 	uint8_t *body;
 	uint32_t from, to;
-	uint32_t room;           /* entry_fetch(): not 0 if body is shorter than that */
-	bool cut;                /* remove those bytes instead */
-	struct opening *opening; /* inode_read(): it asks for that where the inode was last seen */
-	bool fresh;              /* inode_read(): no generation may answer */
-	const struct dir_group *left; /* inode_read(): the inode has left an entry of it; or NULL */
+	/* For entry_fetch(): the size of the buffer if that is smaller, and otherwise 0. */
+	uint32_t room;
+	bool cut; /* remove the bytes between from and to, instead of writing them */
+	/* For inode_read(): also ask for the open delegation, at the place where the inode was last
+	 * seen. */
+	struct opening *opening;
+	/* For inode_read(): do not use the remembered inode, even if a delegation vouches for
+	 * it. */
+	bool fresh;
+	/* For inode_read(): a group of a directory whose entry the inode has left, or NULL. */
+	const struct dir_group *left;
 	uint32_t value_nr;
 	struct value values[2];
-	bool born;      /* an insert: nobody knows the id yet */
-	bool only_ends; /* a delay; no program sees a difference */
-	/* To write with the inode, if both can be delayed. Otherwise the call fails with ENOTSUP.
-	 */
+	bool born;      /* the insert creates a new file or directory, whose id nobody knows yet */
+	bool only_ends; /* the change only ends a delay, so no program sees a difference */
+	/* Data to write together with the inode. The call fails with ENOTSUP unless both can be
+	 * delayed. */
 	const struct array_data *data;
 };
 
@@ -64,7 +76,7 @@ int entry_punch(struct slot s, daos_handle_t th, const struct dfs_entry *old);
 /* What a slot has to hold when a transaction commits. */
 struct expected_entry {
 	struct slot s;
-	uint32_t len; /* of inode; 0: nothing */
+	uint32_t len; /* the length of inode; 0: the slot must be empty */
 	uint8_t inode[DFS_INODE_BYTES];
 };
 /* Prepare the condition that the slot holds e, or nothing if e is NULL. */
@@ -92,10 +104,12 @@ void dirent_fill(struct dirent *d, const char *name, size_t len, const struct df
 
 /* --- to_stat.c --- */
 
-/* Fill a struct stat from an entry. m is NULL if nothing was measured. */
+/* Fill a struct stat from an entry. m has the size and time from its array or directory, and is
+ * NULL if nobody has asked for them. */
 void entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
 		   struct stat *ret_st);
-/* Find a change of the objects that the stored mtime does not account for. */
+/* Has the array or directory changed after the stored mtime? If so, *ret_time gets the time of that
+ * change. */
 bool changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time);
 /* Set the mtime, and advance the ctime to it. */
 void stat_changed(struct stat *st, struct timespec time);
@@ -103,9 +117,11 @@ void stat_changed(struct stat *st, struct timespec time);
 /* --- dir_writes.c --- */
 
 /* Take or renew the write delegation of a directory's object that has several groups. Call it
- * before an entry changes there. */
+ * before an entry changes there. of_names is set if names are added or removed, and not only inodes
+ * changed. */
 int dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names);
-/* End the changes that began at began_ns. One that has outlasted its lease is announced again. */
+/* Call after the changes that began at began_ns. If a delegation has expired meanwhile, this asks
+ * for it again, so that readers hear of the change. */
 int dir_writes_end(dfs_t *dfs, uint64_t began_ns);
 void dir_writes_free(dfs_t *dfs);
 

@@ -109,7 +109,8 @@ inode_ref(struct dfs_inode *inode)
 	return inode;
 }
 
-/* Drop a reference. Returns true if it was the last, and the inode has left its table. */
+/* Drop a reference. Returns true if it was the last, and the inode has left its table. *ret_counted
+ * then tells whether the inode counts in dfs.refs. */
 static bool
 unref(struct dfs_inode *inode, bool *ret_counted)
 {
@@ -172,8 +173,9 @@ is_named_locked(const struct dfs_inode *inode, const struct dfs_inode *dir, cons
 	       strcmp(inode->name, name) == 0;
 }
 
-/* Take DFS_LOCK_TREE before inode moves to dir. Another client may have moved a directory out of
- * inode, and inode into that. The caller has a reference to inode. */
+/* Take DFS_LOCK_TREE before inode moves into dir, and prevent a cycle in the remembered parents.
+ * Another client may have moved a directory out of inode, and then inode into that. The caller has
+ * a reference to inode. */
 static void
 tree_lock_for_move(struct dfs_inode *inode, struct dfs_inode *dir)
 {
@@ -205,7 +207,8 @@ rename_locked(struct dfs_inode *inode, struct dfs_inode *dir, const char *name)
 	return former;
 }
 
-/* A rollback lowers the serial number, so it can come twice. */
+/* Return a number for this version of the inode. The serial number alone can occur twice, because a
+ * rollback lowers it. */
 static uint64_t
 inode_version(const struct dfs_entry *e)
 {
@@ -218,7 +221,8 @@ body_shape(const struct dfs_entry *e)
 	return hash_combine(ns_of_time(e->mtime), e->body_len);
 }
 
-/* Every change of a name, a link or a mode gives a new inode, but the data keeps its version. */
+/* Record a small file's data. Every change of a name, a link or a mode gives a new version of the
+ * inode, but the data keeps its version while its hash and mtime stay the same. */
 static void
 body_version_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body)
 {
@@ -246,7 +250,8 @@ inode_body_may_be_same(const struct dfs_inode *inode)
 	return may;
 }
 
-/* A hole keeps its epoch only until aggregation, but it changes mtime, and so obj_hlc if a program
+/* Return a number that changes with the file's data. It includes mtime and obj_hlc because a hole
+ * keeps its epoch only until aggregation. A hole changes mtime, and obj_hlc changes if a program
  * sets that time back. */
 static uint64_t
 data_version_locked(const struct dfs_inode *inode)
@@ -293,7 +298,8 @@ body_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const struc
 	}
 }
 
-/* Would a path walk or a permission check have come out differently? */
+/* Does e differ from the remembered inode in a way that matters to a path walk or a permission
+ * check? */
 static bool
 strays_locked(const struct dfs_inode *inode, const struct dfs_entry *e, const struct sighting *seen)
 {
@@ -307,8 +313,9 @@ strays_locked(const struct dfs_inode *inode, const struct dfs_entry *e, const st
 	       (((was->flags | e->flags) & E_XATTRS) != 0 && time_after(e->ctime, was->ctime));
 }
 
-/* One request can find a file small while another learns that it has moved to its array. Until the
- * array is measured, the first must not get a size of 0. */
+/* Keep the last size that the file had while it was small. One request can find it small while
+ * another learns that it has moved to its array. Until the array is measured, the first must not
+ * get a size of 0. */
 static void
 last_small_size_note_locked(struct dfs_inode *inode, const struct dfs_entry *e)
 {
@@ -319,8 +326,8 @@ last_small_size_note_locked(struct dfs_inode *inode, const struct dfs_entry *e)
 		inode->measure.size = small->body_len;
 }
 
-/* A request that began after the last answer is right even if a rollback has lowered the serial
- * number. */
+/* Is e at least as new as the remembered inode? The answer to a request that began after the last
+ * answer is, even if a rollback has lowered the serial number. */
 static bool
 is_newest_locked(const struct dfs_inode *inode, const struct dfs_entry *e,
 		 const struct sighting *seen)

@@ -1,4 +1,7 @@
-/* Finding, changing, opening and freeing an inode. Results are errno values. */
+/*
+ * Finding, changing, opening and freeing an inode. ../dfs_types.h defines the terms, such as side
+ * object, orphan and home. Results are errno values.
+ */
 #ifndef CLIENT_DFS_INODE_INODE_H
 #define CLIENT_DFS_INODE_INODE_H
 
@@ -7,19 +10,19 @@
 
 /* --- tx.c: several changes as one --- */
 
-/* What is done in a transaction: again and again until nobody was in the way, so each time from the
- * beginning. A result other than 0 ends it without a change. */
+/* The body of a transaction. It is repeated from its beginning until the commit has no conflict. A
+ * result other than 0 ends it without a change. */
 typedef int (*tx_fn_t)(dfs_t *dfs, daos_handle_t th, void *arg);
 int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
 /* The same, and get the epoch of the commit if there was one. */
 int tx_run_dated(dfs_t *dfs, tx_fn_t fn, void *arg, daos_epoch_t *ret_epoch);
 
-/* A change of names, and what it has to do about delegations. */
+/* A transaction that adds, removes or moves names, with the options for its delegations. */
 struct name_change {
 	uint64_t time_ns; /* from dir_time_next() */
 	uint32_t dir_tag; /* file_tag() of the only directory that gets the time; 0: all do */
-	bool may_delay;   /* its function only uses entries */
-	bool keeps;       /* others may have its files open, so they get E_OPENED */
+	bool may_delay;   /* its function touches only entries, so the log can delay it */
+	bool keeps;       /* others may have its files open, so the inodes get E_OPENED */
 	bool removes;     /* NOTE_REMOVES */
 	bool renames;     /* NOTE_RENAMES */
 	bool conditional; /* the next attempt may replace name_read() by conditions */
@@ -27,38 +30,40 @@ struct name_change {
 	    has_tried_plain; /* a removal has spent a request on the guess that the file is small */
 	/* What the file that loses its name probably has, or 0. */
 	daos_size_t likely_size;
-	/* Of one attempt: */
+	/* The state of one attempt: */
 	uint32_t expected_nr;
 	struct expected_entry expected[2];
 	struct expected_entry side; /* side_expect(); len 0: none */
-	bool checks;                /* NOTE_UNOPENED */
-	bool of_files, of_dirs;     /* what name_read() has found */
+	bool checks;            /* the commit fails if a file is open elsewhere (NOTE_UNOPENED) */
+	bool of_files, of_dirs; /* what name_read() has found */
 	uint32_t leaving_nr, leaving[2];
 	uint32_t side_nr;
 	daos_obj_id_t sides[2];
 	uint64_t announced_ns;
 };
-/* tx_run() for that. */
+/* tx_run() for a change of names. */
 int tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc);
 /* entry_read() of a name that the transaction will change. */
 int name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
 	      struct dfs_entry *ret_e);
-/* After name_read(): get what the mount remembers of an inode with at least min_nlink hard links,
- * instead of reading it. The transaction has to change that inode, and commits only if it is still
- * the stored one. False: the caller has to read it. */
+/* Call after name_read(). It gets the remembered inode of a file with at least min_nlink hard
+ * links, instead of reading it. The transaction has to change that inode, and commits only if it is
+ * still the stored one. After false, the caller has to read it. */
 bool side_expect(dfs_t *dfs, struct name_change *nc, daos_obj_id_t oid, uint32_t min_nlink,
 		 struct dfs_entry *ret_e);
-/* Attach the note to the slot, for a change that is one request. flags: enum deleg_note_flags. */
+/* Attach a note about delegations to the slot, for a change that is a single request. flags is an
+ * enum deleg_note_flags. */
 void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc);
 
 enum { NLINK_MAX = 65000 };
 
 /* --- place.c: finding an inode by its id --- */
 
+/* The slot in which an inode is stored. Release it with place_put(). */
 struct place {
 	enum place_kind at;
 	struct slot slot;
-	struct dfs_inode *dir; /* AT_NAME: counted; NULL for the root */
+	struct dfs_inode *dir; /* AT_NAME: the directory, with a reference; NULL for the root */
 	char key[DFS_MAX_NAME + 1];
 };
 
@@ -74,7 +79,8 @@ int place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p);
  * inode no longer exists; ENOTSUP: this process has never known where it is. */
 int inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_more *more,
 	       struct dfs_entry *ret_e, struct place *ret_p);
-/* What the lookup of a file that is to be opened brings along. */
+/* What a lookup gets besides the inode if the file is about to be opened: its open delegation, and
+ * a small file's data. */
 struct for_open {
 	struct opening opening;
 	uint8_t *body; /* DFS_SMALL_MAX bytes, or NULL if the data is not wanted */
@@ -93,9 +99,11 @@ int inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen,
  * Where ret_inodes[i] is left as it was, entries[i] still needs inode_of_entry(). */
 void links_follow(struct dfs_inode *dir, const struct dirent *dirs, struct dfs_entry *entries,
 		  uint32_t nr, struct dfs_inode **ret_inodes);
-/* Has the inode hard links, and does the delegation of its home vouch for what the mount knows? */
+/* Does the inode have hard links, and does the delegation of its home guarantee the remembered
+ * copy? */
 bool inode_is_covered(struct dfs_inode *inode, enum generation_kind kind);
-/* Before a request about a file: get its generation, if there is one to be had. */
+/* A file's generation and count of changes before a request. generation_of_locked() compares them
+ * afterwards. */
 struct generation_probe {
 	uint64_t generation;
 	uint32_t change_nr;
@@ -115,6 +123,8 @@ int dir_there(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir);
 
 /* --- edit.c: changing one inode atomically --- */
 
+/* The argument of an edit function. The function changes the inode here, and inode_edit() stores
+ * it. */
 struct edit {
 	dfs_t *dfs;
 	struct dfs_entry e; /* as stored; the function changes it */
@@ -136,7 +146,8 @@ enum {
 	EDIT_NOTHING = -1, /* nothing has to change; inode_edit() returns 0 */
 	EDIT_ARRAY = -2,   /* the data is in the array, or has to move there; returned as it is */
 };
-/* Apply fn to the inode and store the result, again and again until nothing came in between. */
+/* Apply fn to the inode and store the result. It is repeated if another client has changed the
+ * inode in between. */
 int inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 	       int (*fn)(struct edit *ed, void *arg), void *arg);
 
@@ -149,7 +160,8 @@ void execution_end(dfs_obj_t *obj);
 
 /* --- users.c: open files --- */
 
-/* Count an open object or a running call. user: it keeps the file from being freed. */
+/* Enter the file: count an open object or a running call. With `user`, it also keeps the file from
+ * being freed. */
 int file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user);
 void file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
 /* Renew the open delegation that keeps the file from being freed, if that is due. ESTALE: it was
@@ -157,7 +169,8 @@ void file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
 int file_register(dfs_t *dfs, struct dfs_inode *inode);
 /* Read the inode of a file with an array again. ESTALE: the file is gone. */
 int file_confirm(dfs_t *dfs, struct dfs_inode *inode);
-/* After a lookup: register, and wait for the delayed writes of another mount. */
+/* Call after a lookup that opens the file. It waits for the delayed writes of another mount, and
+ * calls file_register(). */
 int file_opened(dfs_t *dfs, struct dfs_inode *inode);
 /* Before a change: wait for the delayed writes of another mount, if it may have any. */
 int file_recall(dfs_t *dfs, struct dfs_inode *inode);
@@ -179,7 +192,7 @@ void orphan_closed(dfs_t *dfs, daos_obj_id_t oid);
 /* Return 0 if no other mount has a delegation that keeps the file in s from being freed, other than
  * at that entry. ENOENT: the file has left the entry. */
 int file_unused(dfs_t *dfs, struct slot s, const struct dfs_entry *e);
-/* Try that for all orphans. With force they are freed in any case. */
+/* Try to free all orphans of the container. With `force`, even open ones are freed. */
 int orphans_sweep(dfs_t *dfs, bool force);
 /* Free the objects of a file that could not become an orphan. */
 void objects_drop(dfs_t *dfs, const struct dfs_entry *e);
@@ -199,14 +212,14 @@ void entry_copy_free(struct entry_copy *c); /* accepts NULL */
 
 /* --- recall.c --- */
 
-/* Return a call to the home that stands for the delay of a file. */
+/* Return a request to the home whose delegation stands for the file's delayed writes. */
 struct dc_deleg_call delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op);
 
 /* --- superblock.c --- */
 
 int dfs_sb_read(daos_handle_t oh, struct sb *sb);
-/* Write the superblock and root entry. Somebody else may have written them since: theirs are as
- * good. */
+/* Write the superblock and the root's entry. It is no error if another client has written them
+ * first. */
 int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
 /* Say that the container has the present layout, and as many orphan objects as suit its pool. It
  * must have no orphans and no other mount. */

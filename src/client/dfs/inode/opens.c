@@ -4,7 +4,8 @@
  * It comes with the request that reads or creates the inode, so the target of that entry has it. A
  * client that would take the inode from there is refused. It then records the entry in the inode
  * and sets E_OPENED. From then on the delegation is at the file's home, and whoever frees the file
- * asks both places. A read delegation of the entry includes the open one.
+ * asks both places. A read delegation of the entry includes the open one. ../dfs_types.h defines
+ * the terms.
  */
 #include "client/dfs/inode/opens.h"
 
@@ -40,8 +41,9 @@ leaving_end(dfs_t *dfs, uint32_t slot)
 	leaving_of(dfs, slot)->nr--;
 }
 
-/* The target does not refuse a removal for the sake of the same user. The remover looks at the
- * mount's open files instead, and may have done so before this one was entered. */
+/* May another thread of this mount be removing or moving the file, or have done so since *since? A
+ * target does not refuse a removal for the sake of the same mount. The remover looks at the mount's
+ * open files instead, and may have done so before this one was entered. */
 static bool
 may_have_left(dfs_t *dfs, const struct dfs_inode *inode, const uint32_t *since)
 {
@@ -111,7 +113,7 @@ opening_begin(dfs_t *dfs, struct opening *op, struct slot *s, daos_obj_id_t oid)
 	s->note = &op->note;
 }
 
-/* Take the file's delegation at its entry, and put that one in its place. */
+/* Replace the file's delegation at its entry by g, and return the old one. */
 static struct file_grant
 entry_grant_swap(struct dfs_inode *inode, struct file_grant g)
 {
@@ -132,7 +134,8 @@ kept_note(struct dfs_inode *inode, uint64_t began_ns)
 	inode->open->renew_ns = began_ns + DFS_USE_RENEW_MS * MS_NS;
 }
 
-/* asked_ns is 0 if the file's open delegation may be missing, or in the wrong place. */
+/* Record when the mount asked for the open delegation. asked_ns is 0 if that may be missing, or in
+ * the wrong place. */
 static void
 granted_note(struct dfs_inode *inode, uint64_t asked_ns)
 {
@@ -150,7 +153,8 @@ grant_of(const struct opening *op)
 	return (struct file_grant){op->note.m.user, op->note.m.grant, op->note.target};
 }
 
-/* A target whose reply was lost has granted the delegation too, and that would never expire. */
+/* Close the delegation at the targets of earlier attempts. A target whose reply was lost has
+ * granted it too, and it would never expire. */
 static void
 formers_close(dfs_t *dfs, struct opening *op)
 {
@@ -185,6 +189,7 @@ opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 	grant_close_later(dfs, inode != NULL ? inode->oid : (daos_obj_id_t){0}, g);
 }
 
+/* Ask for the open delegation at the entry in which the inode was last seen. */
 static int
 entry_ask(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -217,7 +222,8 @@ entry_ask(dfs_t *dfs, struct dfs_inode *inode)
 
 /* --- at the home --- */
 
-/* A home that is absent cannot allow anybody to free the file either. */
+/* Ask for the open delegation at the file's home. *ret_freed tells whether the home has allowed
+ * somebody to free the file. An absent home is no error, because it cannot allow that either. */
 static int
 home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 {
@@ -245,7 +251,8 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	grant_close_later(dfs, inode->oid, old);
 	granted_note(inode, rc == 0 ? asked_ns : 0);
 	*ret_freed = (call.flags & DELEG_FREED) != 0;
-	/* The file had a name after that, as when a rollback has brought it back. */
+	/* If the file has had a name since then, it exists after all, as when a rollback has
+	 * brought it back. */
 	if (*ret_freed && inode->open->named_ns != 0 &&
 	    mono_ns() - inode->open->named_ns < call.age_ms * MS_NS)
 		inode->open->named_though_freed = true;
@@ -256,7 +263,8 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 		   : daos_der2errno(rc);
 }
 
-/* A file that has a name after the request cannot have been freed before it. */
+/* Get the delegation at the home, and check that the file still exists. A file that has a name
+ * after the request cannot have been freed before it. */
 static int
 home_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 {
@@ -284,7 +292,7 @@ home_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 
 /* --- either --- */
 
-/* The file no longer needs the delegation of a predecessor. */
+/* Record that the file no longer needs the open delegation of an earlier dfuse process. */
 static void
 resumed_end(dfs_t *dfs, struct dfs_open *o)
 {
@@ -317,7 +325,8 @@ keep_now(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	return rc == 0 ? home_keep(dfs, inode, body) : rc;
 }
 
-/* for_use: a call on the file follows, which may succeed even if the renewal fails. */
+/* Renew the open delegation if that is due. With for_use, a call on the file follows, which may
+ * succeed even if the renewal fails. */
 static int
 keep_if_due(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body, bool for_use)
 {
@@ -377,8 +386,8 @@ open_announce(dfs_t *dfs, struct dfs_inode *inode)
 	return needs_home(inode) ? home_ask(dfs, inode, &freed) : entry_ask(dfs, inode);
 }
 
-/* Only a file that may have an array is worth a request of its own. Nobody waits for that of a
- * new file in a series, which is small. */
+/* Only the delegation of a file that may have an array is closed by a request of its own. For a new
+ * file in a series (../core/series.h), which is small, nobody waits for that request. */
 bool
 open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 {
@@ -410,7 +419,8 @@ open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 
 /* --- the client that moves or removes a file --- */
 
-/* The mount's own read delegation will no longer cover the file. */
+/* If this mount has the file open, get an open delegation at its home. The read delegation of the
+ * directory will no longer cover it. */
 static int
 own_move_home(dfs_t *dfs, daos_obj_id_t oid, bool *ret_open)
 {

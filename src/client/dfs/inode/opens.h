@@ -1,6 +1,7 @@
 /*
- * The open and write delegations of files. Every mount has them, with or without a cache.
- * ../delegation/README.md explains them.
+ * The open and write delegations of files. An open delegation keeps other clients from freeing a
+ * file, and a write delegation keeps them from caching it. Every mount has these, with or without a
+ * cache. server/object/delegation/README.md has the protocol, and ../dfs_types.h the terms.
  */
 #ifndef CLIENT_DFS_INODE_OPENS_H
 #define CLIENT_DFS_INODE_OPENS_H
@@ -13,7 +14,8 @@ enum { OPENED_BYTES = sizeof(daos_obj_id_t) + DFS_MAX_NAME };
 
 /* --- closing.c --- */
 
-/* End a delegation with the next request of its kind to that target. oid is the file's. */
+/* Queue the return of a delegation, for the next such request to its target. oid is the file's
+ * id. */
 void grant_close_later(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
 /* Queue the return of an open delegation, and send the request now without waiting for it. */
 void grant_close_soon(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
@@ -24,7 +26,8 @@ bool grant_close(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
 
 /* Prepare a request that opens a file by the slot; oid is nil if that is not known yet. */
 void opening_begin(dfs_t *dfs, struct opening *op, struct slot *s, daos_obj_id_t oid);
-/* Give the file, which is entered, what that request has got. With inode NULL, end that. */
+/* Give the delegation that the request has got to the file, which the caller has entered. With
+ * inode NULL, return the delegation instead. */
 void opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode);
 /* Get or renew the open delegation of a file that has users, if that is due. With body it reads the
  * inode in any case. ESTALE: the file is gone. */
@@ -32,9 +35,10 @@ int open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
 /* The same for a job under dc_impatient(). Returns the monotonic time at which the last successful
  * renewal began, or the present if no target in service could keep the file. */
 uint64_t open_renew(dfs_t *dfs, struct dfs_inode *inode);
-/* Get it where the inode was last seen, or will be, without looking for the inode. */
+/* Get the open delegation at the entry where the inode was last seen, or at the home, without
+ * searching for the inode. */
 int open_announce(dfs_t *dfs, struct dfs_inode *inode);
-/* With the inode's lock: does it need one at its home, and lack that? */
+/* With the inode's lock: does the file need an open delegation at its home, and lack it? */
 bool open_lacks_home_locked(const struct dfs_inode *inode);
 /* Return the file's open delegations after its last user has left. The result is whether somebody
  * has wanted to free the file. */
@@ -55,7 +59,7 @@ int opened_record(struct entry_copy *copy, struct dfs_entry *e, struct slot s);
 
 /* This is delegs_inodes.announce. */
 void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg);
-/* With the inode's lock: have the next dfs_opens_renew() look at a file, because its delegations or
+/* With the inode's lock: make the next dfs_opens_renew() examine a file, because its delegations or
  * users have changed. */
 void keep_due_locked(struct dfs_open *o);
 /* Have files_announce() look at a file that a delayed change moves, if it is open. */
@@ -67,13 +71,13 @@ void keep_end_locked(struct dfs_open *o);
 
 /* With the inode's lock: is the file running, and may its home not know that? */
 bool execution_is_unknown_locked(const struct dfs_open *o);
-/* Tell the home if so. */
+/* Tell the home that the file is running, unless it knows that. */
 void execution_announce(struct dfs_inode *inode);
 
 /* --- writes.c --- */
 
-/* Take or renew the write delegation of an entered file. Call these before and after a change of
- * its array, or of its inode in the side object. */
+/* Call these before and after a change of a file's array, or of its inode in the side object. They
+ * take or renew the write delegation. The caller has entered the file. */
 int write_begin(dfs_t *dfs, struct dfs_inode *inode);
 int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* After write_end(): wait until other mounts have dropped their pages of these bytes, and know the
@@ -81,7 +85,8 @@ int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
 int write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc);
 /* The same if the caller has given every byte of the range its value. */
 int write_tell_exact(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc);
-/* write_begin() that leaves nearly the whole lease, and gets its end. */
+/* write_begin() that makes sure that nearly a whole lease is left. *ret_until_ns gets the end of
+ * that lease. */
 int write_refresh(dfs_t *dfs, struct dfs_inode *inode, uint64_t *ret_until_ns);
 /* write_begin() for a change of the inode alone, for which other mounts keep their pages. */
 int inode_write_begin(dfs_t *dfs, struct dfs_inode *inode);
@@ -90,7 +95,8 @@ bool write_is_lent(const dfs_t *dfs, const struct dfs_inode *inode);
 /* Would write_begin() do nothing? */
 bool write_is_covered(dfs_t *dfs, const struct dfs_inode *inode);
 void write_close(dfs_t *dfs, struct dfs_inode *inode, bool later);
-/* The same two for an inode in its side object that a change of names alters. */
+/* Like write_begin() and write_end(), for an inode in its side object that a change of names
+ * alters. */
 int side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc,
 		      const struct dfs_entry *e);
 void side_changes_end(dfs_t *dfs, struct name_change *nc);

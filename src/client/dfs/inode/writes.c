@@ -1,7 +1,8 @@
 /*
- * The write delegation of a file. A mount gets it at the file's home before it changes anything
- * that no directory holds: the array, or an inode with hard links. The home first recalls the read
- * delegations of others, and grants none while the lease lasts. Any number of mounts may have it.
+ * The write delegation of a file. A mount gets it at the file's home, the group that keeps its
+ * delegations, before it changes anything that no directory holds: the array, or an inode with hard
+ * links. The home first recalls the read delegations of others, and grants none while the lease
+ * lasts. Any number of mounts may have it.
  */
 #include <daos/common.h>
 
@@ -18,7 +19,8 @@ enum {
 	VALID_NS = LEASE_VALID_NS(DELEG_WRITE_MS),
 };
 
-/* Nothing that the mount has read of the file so far may be used again. */
+/* Note that this mount has changed the file. Nothing that it has read of the file so far may be
+ * used again. */
 static void
 own_change_note(struct dfs_inode *inode)
 {
@@ -28,8 +30,9 @@ own_change_note(struct dfs_inode *inode)
 	inode_unlock(inode);
 }
 
-/* --- files that are entered --- */
+/* --- files for which file_enter() has been called --- */
 
+/* Get or renew the write delegation. */
 static int
 write_renew(dfs_t *dfs, struct dfs_inode *inode, uint32_t tag)
 {
@@ -117,8 +120,12 @@ inode_write_begin(dfs_t *dfs, struct dfs_inode *inode)
 	return write_is_covered(dfs, inode) ? 0 : write_renew(dfs, inode, DELEG_INODE_ONLY);
 }
 
-/* A change that has outlasted the lease may have come after another mount's grant. A failed one may
- * have been made in part. A mark shows that another mount has got the page delegation since. */
+/*
+ * The home is asked again in two cases. A change that has outlasted the lease may have come after
+ * another mount's grant. And if the change has met a mark, another mount has got the page
+ * delegation since. Both also hold for a change that has failed for lack of space, which may have
+ * been made in part.
+ */
 int
 write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 {
@@ -133,6 +140,7 @@ write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 	return rc != 0 ? rc : rc2;
 }
 
+/* Tell the file's home of an event in this range of bytes, for the mounts that cache its pages. */
 static int
 tell(dfs_t *dfs, struct dfs_inode *inode, enum pages_event event, struct deleg_range range)
 {
@@ -198,7 +206,8 @@ dfs_obj_tell(dfs_obj_t *obj, enum pages_event event, struct deleg_range range)
 	return rc;
 }
 
-/* A program that opens its log for each line needs the delegation again, so that only expires. */
+/* A program that opens its log for each line soon needs the delegation again. So after appends in
+ * two opens in a row, it is not given back, and only expires. */
 void
 write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 {
@@ -234,7 +243,8 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 	rc = write_begin(obj->dfs, obj->inode);
 	if (rc == 0)
 		rc = write_guard(obj->dfs, obj->inode);
-	/* A library would not know that it has to tell. */
+	/* While other mounts cache pages, a library gets no time to write, because it would not
+	 * know that it has to tell them of its writes. */
 	inode_lock(obj->inode);
 	*ret_until_ns = o->paged ? 0 : (o->write_ns != 0 ? o->write_ns : mono_ns()) + VALID_NS;
 	inode_unlock(obj->inode);
@@ -250,7 +260,8 @@ dfs_obj_lend_end(dfs_obj_t *obj)
 
 /* --- inodes with hard links, in changes of names --- */
 
-/* Nobody ends this delegation, so its grant follows from the file. */
+/* Get a write delegation for a change of an inode with hard links. Nobody closes this delegation,
+ * so its grant need not be stored, and is computed from the file's id. */
 static int
 side_announce(dfs_t *dfs, daos_obj_id_t oid, bool *ret_opened)
 {
@@ -264,7 +275,8 @@ side_announce(dfs_t *dfs, daos_obj_id_t oid, bool *ret_opened)
 	return rc;
 }
 
-/* Others reach the inode of a delayed change only through a directory that this mount holds. */
+/* A delayed change needs no delegation, because others reach its inode only through a directory
+ * that this mount holds. */
 int
 side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc, const struct dfs_entry *e)
 {

@@ -287,17 +287,19 @@ enum removable { FILES = 1, DIRS = 2 };
 struct removal {
 	struct dfs_inode *dir;
 	const char *name;
-	uint32_t kinds;               /* enum removable */
-	bool read_first;              /* the caller wants to know what it was */
-	struct dfs_entry e;           /* what was found there; mode 0: nothing */
-	const struct stat *expected;  /* NULL, or what alone may be removed from parent */
-	const struct dfs_whole *seen; /* the same, but it may have changed since */
+	uint32_t kinds;     /* enum removable */
+	bool read_first;    /* the caller wants to know what it was */
+	struct dfs_entry e; /* what was found there; mode 0: nothing */
+	/* If not NULL, the file is removed only if it still matches this. */
+	const struct stat *expected;
+	/* If not NULL, only this file is removed, but it may have changed since it was seen. */
+	const struct dfs_whole *seen;
 	dfs_obj_t *parent;
 	struct dropped dropped;
 	struct name_change change;
 	bool contested;    /* the target says that another mount may have it open */
-	uint64_t until_ns; /* the end of the wait for room; 0: it has not begun */
-	uint32_t map_ver;  /* under which that wait began */
+	uint64_t until_ns; /* when the wait for space ends, or 0 if it has not begun */
+	uint32_t map_ver;  /* the version of the pool map when that wait began */
 	uint32_t wait_nr;
 };
 
@@ -315,7 +317,8 @@ check_unchanged(daos_handle_t th, struct removal *r)
 	return rc;
 }
 
-/* What the caller has seen is good enough for a condition. */
+/* Get the entry that is to be removed. If the caller has seen it, it is not read again, and the
+ * transaction only has the condition that it is unchanged. */
 static int
 removed_read(dfs_t *dfs, daos_handle_t th, struct removal *r)
 {
@@ -354,7 +357,7 @@ remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return name_drop(dfs, th, &r->change, slot_in(r->dir, r->name), &r->e, &r->dropped);
 }
 
-/* One request. EEXIST: another mount may have the file open. */
+/* Remove the entry with one request. Returns EEXIST if another mount may have the file open. */
 static int
 remove_unopened(struct removal *r, const struct dfs_entry *old)
 {
@@ -374,7 +377,8 @@ trace_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return trace_drop(th, &e, slot_in(r->dir, r->name));
 }
 
-/* A file goes without becoming an orphan. EEXIST: it may have users, and stays. */
+/* Remove a file without making it an orphan. Returns EEXIST if it may have users, and then it
+ * stays. */
 static int
 remove_directly(dfs_t *dfs, struct removal *r)
 {
@@ -404,10 +408,16 @@ remove_directly(dfs_t *dfs, struct removal *r)
 	return 0;
 }
 
-/* After a start or a new pool map, a target takes every file for open until the mounts have had
- * time to tell it. Removals then only make orphans, which can use up the room for them. A
- * further map makes that time begin again, but a file that is really open must fail in the end.
- * While a mount is silent all files fail, so the removals that follow a failed one do not wait. */
+/*
+ * Wait a little for the targets to learn which files are open. Returns EAGAIN to try the removal
+ * again, or ENOSPC to give up.
+ *
+ * After a start or a new pool map, a target takes every file for open until the mounts have had
+ * time to tell it. Removals then only make orphans, which can use up the space that is kept for
+ * them. A further map makes that time begin again, but a file that is really open must fail in the
+ * end. While a mount is silent all files fail, so the removals that follow a failed one do not
+ * wait.
+ */
 static int
 opens_await(dfs_t *dfs, struct removal *r)
 {
@@ -434,8 +444,8 @@ opens_await(dfs_t *dfs, struct removal *r)
 	return rc != 0 ? rc : EAGAIN;
 }
 
-/* A full pool must let files go. Only one that may be open takes of the room that is kept for that.
- * err is the transaction's. */
+/* Remove a file after its transaction has failed with `err` for lack of space. A full pool must
+ * still let files go. Only a file that may be open uses the space that is kept for that. */
 static int
 remove_from_full(dfs_t *dfs, struct removal *r, int err)
 {
@@ -449,7 +459,8 @@ remove_from_full(dfs_t *dfs, struct removal *r, int err)
 	return EAGAIN;
 }
 
-/* The loss of an orphan object must not keep the files that nobody has open. */
+/* Remove a file whose orphan object is lost. That loss must not make it impossible to remove the
+ * files that nobody has open. */
 static int
 remove_homeless(dfs_t *dfs, struct removal *r)
 {
@@ -462,7 +473,8 @@ remove_homeless(dfs_t *dfs, struct removal *r)
 	return rc == EEXIST ? EIO : rc;
 }
 
-/* ENOENT: the name is not that of a plain small file, or a mount may have the file open. */
+/* Remove a plain small file with one request. Returns ENOENT if the name is not that of such a
+ * file, or if a mount may have the file open. */
 static int
 remove_plain(dfs_t *dfs, struct removal *r)
 {

@@ -30,7 +30,8 @@ struct ask {
 	uint32_t shard;
 	struct deleg_req m;
 	struct deleg_rep *rep;
-	bool waits; /* for a target that does not answer, until the map changes */
+	/* If the target does not answer, the request waits until the map changes. */
+	bool waits;
 };
 
 static int
@@ -80,8 +81,10 @@ ask_send(struct op *op, struct obj *obj, uint64_t session, uint32_t map_ver, str
 struct call {
 	daos_handle_t coh;
 	daos_obj_id_t oid;
-	uint32_t ms;                     /* 0: no deadline of its own */
-	int co_fn (*fn)(struct call *c); /* -DER_STALE: again, with the new map */
+	/* The time limit of the call, or 0 if it has none of its own. */
+	uint32_t ms;
+	/* The work. If it returns -DER_STALE, it runs again with the new map. */
+	int co_fn (*fn)(struct call *c);
 	struct op *op;
 	struct obj *obj;
 	uint32_t map_ver;
@@ -191,10 +194,16 @@ member_ask(void *arg, uint32_t i)
 	return 0;
 }
 
-/* Every change passes all members, so one can enforce a read delegation. Any member serves reads,
- * so all must know a write delegation, and a new one waits until none is absent. At a home only
- * the first member grants, because writers ask it whenever it is there. The next one stands in
- * while it is down, but not while it resyncs, because it may hear too late that that has ended. */
+/*
+ * Choose the members that are asked for a delegation.
+ *
+ * Every change passes all members, so one of them can enforce a read delegation. Any member serves
+ * reads, so all must know a write delegation, and that is not newly requested while one is absent.
+ *
+ * For the home of a file, only the first member grants, because writers ask it whenever it is
+ * there. The next one stands in while the first is down. It does not while the first resyncs,
+ * because it may hear too late that the resync has ended.
+ */
 static int
 members_choose(struct getting *g)
 {
@@ -271,7 +280,8 @@ dc_right_get(daos_handle_t coh, daos_obj_id_t oid, struct dc_deleg *deleg)
 	return call_run(&g.call);
 }
 
-/* A member that returns would not know a write delegation from the time of its absence. */
+/* Are all members of the object's first group present? A member that returns would not know a write
+ * delegation from the time of its absence. */
 static bool
 is_whole(struct obj *obj)
 {
@@ -335,7 +345,8 @@ dc_marks_met(daos_handle_t coh)
 struct telling {
 	struct call call;
 	uint64_t session;
-	uint32_t waited_ver; /* WAIT: the map of the last one */
+	/* For DELEG_WAIT: the map version of the previous such request. */
+	uint32_t waited_ver;
 	struct ask ask;
 };
 
@@ -591,7 +602,8 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	return rc;
 }
 
-/* Is a member of the group only down, so that it returns with its users? */
+/* Is a member of the group only down, and not excluded? It may then return with its record of who
+ * uses the file. */
 static bool
 group_may_return(const struct call *c, uint32_t group)
 {
@@ -607,8 +619,9 @@ group_may_return(const struct call *c, uint32_t group)
 	return false;
 }
 
-/* The first member in service answers. Any member may have the open delegation of an entry, or
- * the read delegation of a directory. */
+/* Send a request about one object or entry. The first member in service answers it. Some requests
+ * go to all members, because any of them may have the open delegation of an entry, or the read
+ * delegation of a directory. */
 static int co_fn
 ask_fn(struct call *c)
 {
@@ -697,7 +710,8 @@ struct noted {
 	void *arg;
 };
 
-/* Several coroutines of one job may have a note each. */
+/* Run n->fn with a note that is attached to its requests. The notes form a list, because several
+ * coroutines of one job may have one each. */
 static int
 noted_run(void *arg)
 {
@@ -764,8 +778,9 @@ obj_note_put_off(const struct obj_rpc *r)
 		note->has_waited = true;
 }
 
-/* Another change may have given the directory a later time. A request whose outcome is unknown
- * keeps its time, which some member may have stored. */
+/* Give a note the present time if its request has had to wait, because another change may have
+ * given the directory a later time meanwhile. A request whose outcome is unknown keeps its time,
+ * which some member may have stored. */
 static void
 note_time_renew(struct dc_note *note, struct client *client)
 {

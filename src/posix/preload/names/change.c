@@ -1,6 +1,7 @@
 /*
  * mkdir, unlink, rmdir and rename on a mount, through libdfs and under the mount's delegations. The
- * kernel keeps nothing that a change outdates, so a process may be killed at any step.
+ * kernel has nothing cached that the change would make stale (README.md), so a process may be
+ * killed at any step.
  */
 #include <string.h>
 
@@ -23,8 +24,8 @@ dfuse_tell(struct spot spot, const char *request)
 	return mount_ask(spot, request, &reply, 1) == 0;
 }
 
-/* The kernel has just used a name that it keeps under a delegation, and the mount is then faster.
- */
+/* Should the call go to the mount? If the kernel caches the name under a delegation, it has just
+ * used it, and the mount is then faster. */
 static bool
 is_left_to_kernel(const struct name *n)
 {
@@ -32,6 +33,7 @@ is_left_to_kernel(const struct name *n)
 	       il_kernel_keeps(n->dir->names, n->key);
 }
 
+/* Make the kernel drop the name and the attributes of its directory. Returns whether it has. */
 static bool
 kernel_lets_go(const struct name *n)
 {
@@ -61,7 +63,8 @@ announced_run(void *arg)
 	return c->run(c);
 }
 
-/* A directory that the kernel knows may be a mount point or somebody's working directory. */
+/* May the library remove or move this entry? Not a directory that the kernel knows, which may be a
+ * mount point or somebody's working directory. */
 static bool
 entry_may_go(void *arg, const struct dfs_entry *e)
 {
@@ -70,7 +73,8 @@ entry_may_go(void *arg, const struct dfs_entry *e)
 	return !S_ISDIR(e->mode) || m->shared->busy_nr[il_busy_idx(il_ino(e->oid))] == 0;
 }
 
-/* This spares the request that would find the same. */
+/* Does the mount's cache show that the name is a directory which this call may not change? That
+ * spares the request that would find the same. */
 static bool
 is_known_directory(struct change *c, const struct name *n)
 {
@@ -82,7 +86,8 @@ is_known_directory(struct change *c, const struct name *n)
 	       (!c->of_dir || !entry_may_go(c, &(struct dfs_entry){.oid = a.oid, .mode = a.mode}));
 }
 
-/* dfuse frees a file that has an array, and stores a time that the request has not. */
+/* Tell dfuse what is left to do after a change: free a file that has lost its name, or store the
+ * directory's time if the request has not. */
 static void
 finish(const struct name *n, const struct dfs_entry *lost)
 {
@@ -97,8 +102,9 @@ finish(const struct name *n, const struct dfs_entry *lost)
 	libdfs.dfs_obj_known(n->parent, &known);
 	snprintf(request, sizeof(request), IL_XATTR_FINISH IL_FINISH_FORMAT, dir.lo, dir.hi,
 		 known.changed_ns, oid.lo, oid.hi);
-	/* The directory may have been renamed meanwhile. Another mount can have dfuse's path here.
-	 */
+	/* The directory may have been renamed meanwhile, so the request then goes to the mount
+	 * point. That path is checked first, because it can lead to another mount in this
+	 * namespace. */
 	if (!dfuse_tell(n->spot, request) &&
 	    REAL(statx)(AT_FDCWD, n->mount->info.path, AT_STATX_DONT_SYNC, 0, &top) == 0 &&
 	    dev_of(&top) == n->mount->dev)
@@ -195,7 +201,8 @@ names_mkdir(int dir_fd, const char *path, mode_t mode, int *ret)
 
 /* --- unlink, rmdir and rename --- */
 
-/* In the sticky directory of another user the entry's owner matters, which the kernel checks. */
+/* May the library remove a name here? In the sticky directory of another user the entry's owner
+ * matters, which only the kernel checks. */
 static bool
 may_remove(const struct name *n)
 {
@@ -218,7 +225,8 @@ remove_work(struct name *n, void *is_dir)
 	struct change c = {.names = {n}, .of_dir = *(bool *)is_dir, .run = remove_run};
 	const int err = may_remove(n) ? change_make(&c) : PASS;
 
-	/* The mount learns the size of an array in its lookup, and then needs half the requests. */
+	/* Leave the next removals here to the mount. It learns the size of an array in its lookup,
+	 * and then needs half the requests. */
 	if (err == 0 && S_ISREG(c.lost.mode) && (c.lost.flags & E_SMALL) == 0)
 		name_pause(n);
 	return err;

@@ -1,6 +1,7 @@
 /*
- * From a path to its directory. dfuse describes a directory once, with a proof for each step of the
- * way. While those hold, the kernel resolves only the part of the path that comes before them.
+ * Finding the directory of a path without the kernel. dfuse describes a directory once, with a
+ * proof for it and each ancestor, which shows that its entry is unchanged (README.md). While those
+ * hold, the kernel resolves only the part of the path that comes before them.
  */
 #include <linux/capability.h>
 #include <string.h>
@@ -10,27 +11,38 @@
 
 enum {
 	PLACE_NR = 1024,
-	GROUP_NR = 4096, /* more of them are not compared */
-	/* The mount serves as many calls as it could in the time that these steps take: */
+	GROUP_NR = 4096, /* only this many of a thread's groups are compared */
+	/* A costly step is taken only after the mount has served about as many calls as the step
+	 * takes time. These are the numbers of calls before dfuse is asked to describe a directory,
+	 * before the library connects, and after name_pause(). */
 	DESCRIBE_CALL_NR = 3,
 	CONNECT_CALL_NR = 64,
 	PAUSE_CALL_NR = 64,
-	REFUSED_CALL_NR = 32, /* at most, before a directory without a proof is tried again */
+	/* The most calls that pass before dfuse is asked again about a directory for which it gave
+	 * no proof. */
+	REFUSED_CALL_NR = 32,
 };
 
-/* By name.path_key. */
+/* What the process remembers about each directory that it has named in a path. The table is indexed
+ * by name.path_key, and a new key replaces the old one. */
 static struct place {
 	_Alignas(64) _Atomic uint64_t key;
-	_Atomic int32_t left_nr;  /* calls until it counts as frequent */
-	_Atomic int32_t pause_nr; /* left_nr after the last refusal; it doubles */
-	struct dir *_Atomic dir;  /* may be NULL, or that of another key */
-	/* Copies for guesses. The first is NULL unless the mount caches names. */
+	/* The calls that are left until the directory counts as frequent, and so is described. */
+	_Atomic int32_t left_nr;
+	/* What left_nr was set to when dfuse last gave no proof. It doubles each time. */
+	_Atomic int32_t pause_nr;
+	/* The description. It may be NULL, or belong to another key. */
+	struct dir *_Atomic dir;
+	/* Copies of fields of `dir`, which can be read without a reference and serve only for
+	 * guesses. `cache` is NULL unless the mount caches names. */
 	const struct il_names *_Atomic cache;
 	struct mount *_Atomic mount;
 	_Atomic uint64_t oid_lo, oid_hi;
 	_Atomic uint32_t valid_ms;
 } places[PLACE_NR];
 
+/* Split a path into its directory (n->path) and its last name (n->last). Returns false for a path
+ * that the library leaves to the kernel. */
 static bool
 split(const char *path, struct name *n)
 {
@@ -54,7 +66,8 @@ place_of(const struct name *n)
 	return &places[(n->path_key >> 32) % PLACE_NR];
 }
 
-/* dfuse would not accept the changes of a process that has become another user. */
+/* May the library serve this name on this mount? Among other things, the process must not have
+ * become another user, because dfuse would not accept its changes. */
 static bool
 mount_serves(const struct mount *m, const struct name *n)
 {
@@ -186,7 +199,8 @@ dir_object(struct dir *d, dfs_t *dfs)
 	return d->obj;
 }
 
-/* Does the beginning of the path still lead to the last step? */
+/* Does the part of the path that the proofs do not cover still lead to the topmost directory that
+ * they do cover? */
 static bool
 start_holds(const struct dir *d, const struct name *n)
 {
@@ -203,6 +217,7 @@ start_holds(const struct dir *d, const struct name *n)
 	       dev_of(&stx) == d->mount->dev && STX_MNT_ID(&stx) == STX_MNT_ID(&d->stx);
 }
 
+/* Is the description still valid, and does it belong to the directory of this name? */
 static bool
 dir_holds(const struct dir *d, const struct name *n)
 {
@@ -239,7 +254,8 @@ step_take(struct dir *d, uint32_t idx)
 	return true;
 }
 
-/* A symbolic link can have the name of its target, so the kernel confirms the choice. */
+/* Choose how many names at the end of the path are covered by proofs. A symbolic link can have the
+ * same name as its target, so the kernel confirms the choice. */
 static void
 steps_choose(struct dir *d, const struct name *n)
 {
@@ -264,7 +280,8 @@ in_first_user_namespace(void)
 	return identify(AT_FDCWD, "/proc/self/ns/user", &stx) && stx.stx_ino == first_ino;
 }
 
-/* The directory is an example of how the kernel maps ids. */
+/* Does the kernel show these ids unchanged? In a user namespace that is known only for the ids of
+ * the directory itself. */
 bool
 dir_shows_ids(const struct dir *d, uid_t uid, gid_t gid)
 {
@@ -272,6 +289,8 @@ dir_shows_ids(const struct dir *d, uid_t uid, gid_t gid)
 				  gid == d->info.gid && gid == d->stx.stx_gid);
 }
 
+/* Ask dfuse to describe the directory of the name. Returns NULL if it does not, or if something is
+ * mounted on the name. */
 static struct dir *
 dir_new(struct name *n)
 {
@@ -300,7 +319,8 @@ dir_new(struct name *n)
 	return d;
 }
 
-/* Threads that stay in one directory do not meet at its count of references. */
+/* Take a reference to the place's directory. Each context keeps the reference of its last call and
+ * reuses it, so threads that stay in one directory do not contend for its count. */
 static struct dir *
 place_ref(const struct place *p)
 {
@@ -317,7 +337,8 @@ place_ref(const struct place *p)
 	return d;
 }
 
-/* A directory without a proof serves only this call. */
+/* Get the description of the name's directory, from the table or from dfuse. One without a proof is
+ * not kept, and serves only this call. */
 static struct dir *
 dir_get(struct name *n)
 {
@@ -354,6 +375,7 @@ dir_get(struct name *n)
 
 /* --- permissions --- */
 
+/* Does the mount's user own every directory on the way, with bits that allow the access? */
 static bool
 owner_may(const struct dir *d, int access)
 {
@@ -364,7 +386,8 @@ owner_may(const struct dir *d, int access)
 	return true;
 }
 
-/* What a thread may change besides its ids. None of it counts if the owner's bits suffice. */
+/* A hash of the thread's capabilities and groups, which it may change at any time. If the owner's
+ * bits allow the access, they do not matter and the result is constant. */
 static uint64_t
 rights_digest(const struct dir *d, int access)
 {
@@ -382,8 +405,8 @@ rights_digest(const struct dir *d, int access)
 	return digest | 2;
 }
 
-/* The kernel's answer lasts as long as the proofs, which end with any change of a mode or an ACL.
- */
+/* Does the kernel allow this access to the directory? Its answer is remembered as long as the
+ * proofs hold, because any change of a mode or an ACL ends them. */
 static bool
 granted(const struct name *n, int access)
 {
