@@ -203,6 +203,7 @@ array_steps() {
 			flock $dir/lock.$me sh -c "touch up.$me; sleep 600" & wait
 		fi' --array=1-3 -N 1 -w a --time=10 --open-mode=append)
 	process_of() { # process_of TASK NAME
+		# shellcheck disable=SC2033 # it is the program grep
 		pgrep -x "$2" | sed 's|.*|/proc/&/environ|' | xargs -r grep -lszx "SLURM_ARRAY_TASK_ID=$1" | cut -d / -f 3 | grep .
 	}
 	has_steps() { [ "$(wc -l <"$home1/steps")" -ge "$1" ]; }

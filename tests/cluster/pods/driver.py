@@ -770,10 +770,13 @@ class Takeover(Case):
         self.check()
 
     def test_change_under_way(self):
-        """The keeper is late, and a successor cannot tell whose change it is. The process may make none until it has closed the descriptor of its lost lock."""
+        """The keeper is late, and a successor cannot tell whose change it is.
+
+        The process may make none until it has closed the descriptor of its lost lock."""
         os.pwrite(self.plain, bytes(MIB), 0)
         dfuse, = dfuses(self.containers["mounts"])
-        keeper, = (int(pid) for pid in os.listdir("/proc") if pid.isdigit() and process_status(pid)[::2] == ("dfuse-keeper", self.containers["mounts"].pid))
+        keeper, = (int(pid) for pid in os.listdir("/proc") if pid.isdigit()
+                   and process_status(pid)[::2] == ("dfuse-keeper", self.containers["mounts"].pid))
         engines = [int(pid) for pid in os.environ["ENGINES"].split()]
         with open(f"mnt/{self.name}.plain", "rb", 0) as other, ThreadPoolExecutor() as pool:
             for pid in engines:

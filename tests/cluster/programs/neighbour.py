@@ -1,4 +1,6 @@
-"""neighbour.py DIR: write HDF5 and SQLite, with a line for each step, until the file `stop` exists. Then check them, and that no other task has left a lock."""
+"""neighbour.py DIR: write HDF5 and SQLite, with a line for each step, until the file `stop` exists.
+
+Then check them, and that no other task has left a lock."""
 import fcntl
 import glob
 import os

@@ -31,7 +31,7 @@ struct scene {
 	}
 #define SMALL_SCENE(fn)                                                                            \
 	{                                                                                          \
-		.name = #fn, .run = fn, .file_bytes = SMALL_BYTES                                  \
+		.name = #fn, .run = (fn), .file_bytes = SMALL_BYTES                                \
 	}
 
 /* Run the scenes that the arguments name, or all. Twelve seeds in a row cover each release with
