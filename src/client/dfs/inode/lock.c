@@ -114,6 +114,31 @@ others_check(dfs_t *dfs, struct locking *l, const struct value *v)
 	return rc;
 }
 
+/* The same with the value that is stored now. */
+static int
+stored_check(dfs_obj_t *obj, struct locking *l)
+{
+	/* Together with the inode, which a rename may move at any moment. */
+	struct entry_more more = {.value_nr = 1,
+				  .values = {{.akey = LOCKS_AKEY, .len = FIRST_BYTES}}};
+	struct value *v = &more.values[0];
+	struct dfs_entry e;
+	int rc = ERANGE;
+
+	while (rc == ERANGE) {
+		free(v->buf);
+		v->buf = malloc(v->len);
+		rc = v->buf == NULL
+			 ? ENOMEM
+			 : inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, &more, &e, NULL);
+	}
+	if (rc != 0) {
+		free(v->buf);
+		return rc == ENOENT ? 0 : rc;
+	}
+	return others_check(obj->dfs, l, v);
+}
+
 /* Set E_LOCKS in a file's entry. The edit also writes the value of the locks, and an edit with a
  * value is never delayed. */
 static int
@@ -215,6 +240,7 @@ merge(void *arg)
 	    .wanted = record_of(l->wanted != NULL ? l->wanted : &none, own->session, dfs),
 	    .record_nr = own->nr,
 	    .records = records};
+	uint64_t digest = 0;
 	int rc;
 
 	if (records == NULL)
@@ -224,9 +250,14 @@ merge(void *arg)
 
 		req.digest += lock_digest(&old);
 	}
-	for (uint32_t i = 0; i < own->nr; i++)
+	for (uint32_t i = 0; i < own->nr; i++) {
 		records[i] = record_of(&own->v[i], own->session, dfs);
-	rc = merge_send(l, &req);
+		digest += lock_digest(&records[i]);
+	}
+	/* The target looks for no conflict if it has these locks already. */
+	rc = l->wanted != NULL && digest == req.digest ? stored_check(l->obj, l) : 0;
+	if (rc == 0)
+		rc = merge_send(l, &req);
 	free(records);
 	return rc;
 }
@@ -305,27 +336,9 @@ dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wan
 	      struct dfs_range_lock *ret_other)
 {
 	struct locking l = {.own.session = session, .wanted = wanted};
-	/* Together with the inode, which a rename may move at any moment. */
-	struct entry_more more = {.value_nr = 1,
-				  .values = {{.akey = LOCKS_AKEY, .len = FIRST_BYTES}}};
-	struct value *v = &more.values[0];
-	struct dfs_entry e;
-	int rc = ERANGE;
+	/* Nobody holds what a snapshot has stored. */
+	const int rc = obj->dfs->epoch != 0 ? 0 : stored_check(obj, &l);
 
-	if (obj->dfs->epoch != 0)
-		return 0; /* nobody holds what a snapshot has stored */
-	while (rc == ERANGE) {
-		free(v->buf);
-		v->buf = malloc(v->len);
-		rc = v->buf == NULL
-			 ? ENOMEM
-			 : inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, &more, &e, NULL);
-	}
-	if (rc != 0) {
-		free(v->buf);
-		return rc == ENOENT ? 0 : rc;
-	}
-	rc = others_check(obj->dfs, &l, v);
 	free(l.records);
 	*ret_other = l.other;
 	return rc;

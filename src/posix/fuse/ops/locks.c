@@ -45,6 +45,7 @@ struct lock {
 	uint64_t owner;
 	struct handle *handle;
 	struct saved_lock *saved; /* or NULL */
+	bool is_resumed;          /* its owner may have given it up, and another node may have it */
 };
 
 /* Whoever has set busy may read and change the rest. */
@@ -238,6 +239,7 @@ locks_after(const struct locks *from, struct lock change, bool take, struct lock
 		    touches(&l->range, &cut)) {
 			change.range.first = MIN(change.range.first, l->range.first);
 			change.range.last = MAX(change.range.last, l->range.last);
+			change.is_resumed |= l->is_resumed;
 		} else if (own && l->range.first <= cut.last && cut.first <= l->range.last) {
 			if (l->range.first < cut.first) {
 				to->v[to->nr] = *l;
@@ -311,6 +313,10 @@ store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
 
 	for (uint32_t i = 0; same && i < nr; i++)
 		same = range_cmp(&old[i], &v[i]) == 0;
+	/* A stored lock proves that no other node has its bytes, unless a successor has copied it.
+	 */
+	for (uint32_t i = 0; same && wanted != NULL && i < locks->nr; i++)
+		same = !locks->v[i].is_resumed || !touches(&locks->v[i].range, wanted);
 	if (rc == 0 && !same && locks->session != 0) {
 		rc = dfs_locks_set(obj, &(struct dfs_locks){locks->session, v, nr, old, old_nr},
 				   wanted, ret_other);
@@ -515,8 +521,8 @@ lock_resume(struct handle *h, struct saved_lock *s)
 	v = reallocarray(o->locks->v, o->locks->nr + 1, sizeof(*v));
 	if (v == NULL)
 		return ENOMEM;
-	v[o->locks->nr++] =
-	    (struct lock){.range = s->range, .owner = s->owner, .handle = h, .saved = s};
+	v[o->locks->nr++] = (struct lock){
+	    .range = s->range, .owner = s->owner, .handle = h, .saved = s, .is_resumed = true};
 	o->locks->v = v;
 	o->lock_session = o->locks->session = s->session;
 	if (s->range.closing)
