@@ -4,7 +4,7 @@
 
 default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump
-full_tests takeover_hidden_effects takeover_slow takeover_overloaded takeover_contested_locks
+full_tests takeover_hidden_effects takeover_slow takeover_overloaded takeover_contested_locks takeover_given_up_lock
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
@@ -16,6 +16,7 @@ mount_at() { # mount_at NAME [OPTION...]: a new container at $m
 	dfuse -m "$m" --pool tank --cont "$@"
 }
 server() { pgrep -o -f -- "^([^ ]*/)?dfuse -m $m "; }
+serves() { [ "$(server)" = "$1" ]; }
 replace() { dfuse --replace "$m"; }
 crash() {
 	kill -KILL "$(server)"
@@ -96,10 +97,14 @@ slow_crash() { # slow_crash COMMAND...: it runs while the successor stands still
 	rm -f go
 	(exec 7>"$m/locked" && flock 7 && mkfifo go && read -r <go && echo late >&7) &
 	eventually test -p go
-	keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
 	signal_engines STOP
-	kill -KILL "$(server)"
-	eventually pgrep -f "^dfuse-locks $m"
+	for _ in $(seq "${deaths:-1}"); do
+		keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
+		# shellcheck disable=SC2046
+		kill -KILL $(pgrep -f "^dfuse-locks $m") "$(server)"
+		eventually serves "$keeper"
+		eventually pgrep -f "^dfuse-locks $m"
+	done
 	kill -STOP "$keeper"
 	signal_engines CONT
 	"$@"
@@ -113,6 +118,8 @@ takeover_slow() { # locks wait for a successor for longer than the service keeps
 	slow_crash not flock -w 6 "$m.other/locked" true
 	wait $!
 	[ "$(cat "$m.other/locked")" = late ]
+	deaths=2 slow_crash not flock -w 6 "$m.other/locked" true # as by a scheduler that kills in several passes
+	wait $!
 	slow_crash flock -w 60 "$m.other/locked" true
 	not wait $!
 	[ ! -s "$m.other/locked" ]
@@ -138,6 +145,44 @@ while not os.path.exists("stop"):
 	touch stop
 	dmg system del-limit --user "$(id -un)" --job overloaded
 	for i in "${programs[@]}"; do wait "$i"; done
+	unmount "$m"
+}
+
+takeover_given_up_lock() { # the servers have carried out an unlock that dfuse has not answered, and another node has taken the lock
+	mount_at given
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont given
+	echo text >"$m/file"
+	head -c 4096 /dev/zero >"$m/mapped"
+	mkfifo steps.{unlock,dirty,lock,end}
+	program() { python3 -c "import fcntl, mmap, os; os.chdir('$m'); f = open('file'); step = lambda name: open('$PWD/steps.' + name).read(); $1" & }
+	program "fcntl.lockf(f, fcntl.LOCK_SH); open('$PWD/locked', 'w'); step('unlock'); fcntl.lockf(f, fcntl.LOCK_UN)"
+	local first=$! second pid
+	eventually test -e locked
+	program "open('$PWD/opened', 'w'); step('lock'); fcntl.lockf(f, fcntl.LOCK_SH | fcntl.LOCK_NB)" 2>refused
+	second=$!
+	# The repeated unlock first stores this page, so the other request overtakes it.
+	program "g = open('mapped', 'r+'); m = mmap.mmap(g.fileno(), 0); m[0] = 1; m.flush(); open('$PWD/flushed', 'w'); step('dirty'); m[0] = 2; step('end')"
+	eventually test -e opened -a -e flushed
+	pid=$(server)
+	signal_engines STOP
+	echo >steps.unlock
+	eventually is_blocked "$first"
+	sleep 1
+	kill -STOP "$pid"
+	signal_engines CONT
+	python3 -c "import fcntl; f = open('$m.other/file', 'r+'); fcntl.lockf(f, fcntl.LOCK_EX); open('taken', 'w'); open('steps.end').read()" &
+	eventually test -e taken
+	echo >steps.dirty
+	echo >steps.lock
+	eventually is_blocked "$second"
+	kill -KILL "$pid"
+	not wait "$second"
+	grep BlockingIOError refused
+	wait "$first"
+	echo >steps.end
+	wait
+	unmount "$m.other"
 	unmount "$m"
 }
 

@@ -271,8 +271,8 @@ keep(pid_t parent, bool hard)
 	while (next == 0) {
 		if (parent != 0)
 			death_await(parent);
-		if (state_get()->keeper == getpid() && state_get()->failure_nr == 0 &&
-		    !state_get()->clean)
+		/* A supervisor keeps the holds that it was sent. A standby may be killed. */
+		if (state_get()->keeper == getpid() && !(state_get()->clean && is_supervised()))
 			sessions_hold();
 		threads_await(parent);
 		if (!is_needed(hard))

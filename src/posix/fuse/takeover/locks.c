@@ -47,10 +47,15 @@ lock_record(struct saved_lock *former, const struct saved_lock *lock)
 
 /* --- between the death and the successor --- */
 
+/* What has killed a successor may have killed the earlier holder too. The time counts from the
+ * first death. */
 void
 sessions_hold(void)
 {
-	const pid_t pid = fork();
+	const struct state *state = state_get();
+	const time_t past_s =
+	    state->failure_nr == 0 ? 0 : (time_t)((dfuse_now_ns() - state->failing_ns) / SECOND_NS);
+	const pid_t pid = past_s < HOLD_S ? fork() : -1;
 	struct statfs unused;
 
 	if (pid > 0)
@@ -65,9 +70,9 @@ sessions_hold(void)
 		uuid_t cont;
 
 		if (s->lock_session != 0 && uuid_parse(s->cont_uuid, cont) == 0)
-			dc_session_hold_until(cont, s->lock_session, time(NULL) + HOLD_S);
+			dc_session_hold_until(cont, s->lock_session, time(NULL) + HOLD_S - past_s);
 	}
-	statfs(state_get()->mountpoint, &unused);
+	statfs(state->mountpoint, &unused);
 	_exit(0);
 }
 

@@ -116,15 +116,21 @@ relief_start(const char *name, int listener)
 		close(parent);
 }
 
+/* The other job may be killed before it serves, so the mount's descriptors wait in the socket of
+ * the new standby, which is its standard input. */
 void
 standby_leave_behind(void)
 {
 	char name[64];
+	int listener;
 
 	snprintf(name, sizeof(name), WARNED_PREFIX "%d-%llu", (int)getpid(),
 		 (unsigned long long)dfuse_now_ns());
+	listener = socket_open(name, true);
+	(void)descriptors_send(standby_connect(name), NEWS_SERVING);
 	if (fork() != 0)
 		return;
+	dup2(listener, STDIN_FILENO);
 	descriptors_close();
 	if (setenv(NAME_VARIABLE, name, 1) == 0)
 		command_exec(state_get()->program);
@@ -200,13 +206,15 @@ standby_start(const struct dfuse_conf *conf, const int *inherited)
 {
 	int fds[PASSED_FD_MAX], from, nr, null;
 	const char *name = standby_name() /* unsetenv() leaves the text */;
-	int listener = socket_open(name, true);
+	const bool is_left_behind = strncmp(name, WARNED_PREFIX, strlen(WARNED_PREFIX)) == 0;
+	int listener =
+	    is_left_behind ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0) : socket_open(name, true);
 	pid_t pid;
 
 	if (listener < 0)
 		return start_fail("cannot start a standby for %s: %s", conf->mountpoint,
 				  strerror(errno));
-	if (replace_ask(conf->mountpoint, STANDBY_JOINS) != 0)
+	if (!is_left_behind && replace_ask(conf->mountpoint, STANDBY_JOINS) != 0)
 		return 1;
 	inherited_close(inherited);
 	do /* other users may have connected too */
@@ -233,7 +241,7 @@ standby_start(const struct dfuse_conf *conf, const int *inherited)
 	unsetenv(NAME_VARIABLE);
 	signal(SIGCHLD, SIG_IGN);
 	title_set("dfuse-standby");
-	if (strncmp(name, WARNED_PREFIX, strlen(WARNED_PREFIX)) == 0)
+	if (is_left_behind)
 		kill(getpid(), SIGTERM);
 	if (chdir("/") == 0)
 		stand_by(conf, name, listener);
