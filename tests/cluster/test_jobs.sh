@@ -265,6 +265,34 @@ job_array() { # the tasks of one user on one node
 	[ -z "$(mounts_below "/tmp/$pool")" ]
 	ended 11
 
+	# A warned task keeps the mount if the other one is killed during the handover.
+	for id in 14 15; do task $id launch-dfuse.sh; done
+	other=$(grep -lsx dfuse-standby /proc/[0-9]*/comm | cut -d / -f 3 | grep -xF "$(task_processes 15)" || :)
+	local children=() deadline=$((SECONDS + 60))
+	stat "$dir/log" # the handover waits until the kernel has forgotten this
+	task_processes 14 | xargs kill -TERM
+	until [[ ${#children[@]} -ge 2 || $SECONDS -ge $deadline ]]; do read -ra children <"/proc/$other/task/$other/children" || :; done
+	kill -KILL "$other" "${children[@]}" || :
+	eventually killed 15
+	eventually serves 14 dfuse-standby
+	echo checkpoint >"$dir/last"
+	task 14 clean-dfuse.sh
+	eventually ended 14
+
+	# The locks of a killed task end, although a task that was suspended during the handover still is.
+	for id in 16 17 18; do task $id launch-dfuse.sh; done
+	start-dfuse.sh -m "$work/second" --pool "$pool" --cont root
+	SLURM_JOB_ID=18-$$ flock "$dir/log" sh -c 'touch holding; exec sleep 600' &
+	eventually test -e holding
+	task_processes 17 | xargs kill -STOP
+	task 16 clean-dfuse.sh
+	task_processes 18 | xargs kill -STOP
+	task_processes 18 | xargs kill -KILL
+	flock -w 60 "$work/second/log" true
+	task_processes 17 | xargs kill -CONT
+	task 17 clean-dfuse.sh
+	unmount "$work/second"
+
 	task 6 launch-dfuse.sh
 	eventually killed 6
 	task 7 launch-dfuse.sh # in place of the dead mount
@@ -386,6 +414,13 @@ job_hooks() {
 	in_job "2.$pool" "$user1" start-dfuse.sh -m "$home1/a b" --pool "$pool" --cont one
 	in_job "3.$pool" "$user2" launch-dfuse.sh "$pool:two"
 	as_user sh -c 'echo kept >"$1"' - "/tmp/$pool/one/kept"
+
+	in_job "2.$pool" "$user1" launch-dfuse.sh "$pool:one"
+	epilogue "1.$pool" "$user1" # it hands the mount over, so the job can be killed or requeued
+	[ -z "$(grep -lszxF "PBS_JOBID=1.$pool" /proc/[0-9]*/environ || :)" ]
+	prologue "1.$pool" "$user1"
+	in_job "1.$pool" "$user1" launch-dfuse.sh "$pool:one"
+	in_job "2.$pool" "$user1" clean-dfuse.sh "$pool:one"
 
 	epilogue "1.$pool" "$user1" # the user's other job may use the mount
 	as_user test -e "/tmp/$pool/one/kept"

@@ -48,11 +48,17 @@ if [ "${1:-}" != --here ]; then
 	cd / && exec "$bin/job-nodes.sh" "$bin/clean-dfuse.sh" --here "${mounts[@]}"
 fi
 shift
+keep=0 # the epilogue gives up the share of a job, and unmounts nothing
+[ "${1:-}" != --keep ] || { keep=1; shift; }
 
 # Leave the mount $1 to the other jobs. If this job's dfuse serves it, one of their standbys takes over.
 leave() {
 	local proc heir="" serves=0 err
-	for proc in "${theirs[@]}"; do [ "$(<"$proc/comm")" != dfuse-standby ] || heir=${heir:-$(variable_of "$proc" DFUSE_STANDBY)}; done 2>/dev/null
+	for proc in "${theirs[@]}"; do # a stopped heir would hold the locks until it continues, even after its successor's death
+		[ "$(<"$proc/comm")" = dfuse-standby ] || continue
+		heir=$(variable_of "$proc" DFUSE_STANDBY)
+		grep -q '^State:.T' "$proc/status" || break
+	done 2>/dev/null
 	[ ${#ours[@]} -gt 0 ] || echo "clean-dfuse.sh: $1 stays mounted for another job; if that has ended, run this outside a job" >&2
 	for proc in "${ours[@]}"; do
 		case $(<"$proc/comm") in dfuse-standby) kill -KILL "${proc#/proc/}" ;; dfuse) serves=1 ;; esac
@@ -104,6 +110,7 @@ unmount() {
 	for proc in "${theirs[@]}"; do
 		[[ -z $(job_task) || ( ${#ours[@]} = 0 && -z $(variable_of "$proc" DAOS_JOB_TASK) ) ]] || { leave "$1"; return; }
 	done
+	[ $keep = 0 ] || return 0
 	err=$(LC_ALL=C fusermount3 -u "$1" 2>&1) || { [[ $err = *busy* ]] && err=$(unmount_busy "$1"); } ||
 		{ complain "cannot unmount $1: $err"; return; }
 	for proc in $procs; do

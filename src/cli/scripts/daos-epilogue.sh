@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The scheduler runs this on each node after a job. After a user's last job it removes the mounts that the user's jobs made.
+# The scheduler runs this on each node after a job. It hands the job's shared mounts to the user's other jobs.
+# After a user's last job it removes the mounts that the user's jobs made.
 # After the node's last job it stops the agents that a prologue started.
 set -uo pipefail
 shopt -s nullglob
@@ -58,6 +59,20 @@ abort_dead() {
 	err=$(abort_dead_mounts "$uid" "${prefix[@]}" 9>&-) || { complain "$err"; rc=1; }
 }
 
+# The scheduler may kill this job's dfuse next, or may never do so. A failure here is the user's, and must not drain the node.
+leave_mounts() {
+	local escaped dir proc task
+	while read -r _ escaped; do
+		printf -v dir %b "${escaped//\\/\\0}"
+		for proc in $(dfuse_processes "$dir"); do
+			as_user grep -qszxF -e "PBS_JOBID=$job" -e "SLURM_JOB_ID=$job" "$proc/environ" || continue
+			task=$(as_user grep -szm 1 '^DAOS_JOB_TASK=.' "$proc/environ" | tr -d '\0') || continue
+			as_user env -C / "$task" timeout -s KILL 60 "$bin/clean-dfuse.sh" --here --keep "$dir" </dev/null
+			break
+		done
+	done < <(user_mounts)
+}
+
 remove_mounts() {
 	local escaped dir err i
 	local -a daemons dirs=() devices=()
@@ -91,6 +106,7 @@ fi
 abort_dead
 running=("$record"/running/*)
 if [ ${#running[@]} -gt 1 ]; then # the user's other jobs may use the same mounts
+	leave_mounts
 	rm -- "$record/running/$job"
 	exit
 fi
