@@ -92,18 +92,20 @@ takeover_locks() { # locks and their waiters go on, and a replacement keeps the 
 	daos container destroy tank locks
 }
 
+has_holder_but() { pgrep -f "^dfuse-locks $m" | grep -vxF "${1:-none}"; }
 slow_crash() { # slow_crash COMMAND...: it runs while the successor stands still. Then the holder of a lock writes.
-	local keeper
+	local keeper holder
 	rm -f go
 	(exec 7>"$m/locked" && flock 7 && mkfifo go && read -r <go && echo late >&7) &
 	eventually test -p go
 	signal_engines STOP
 	for _ in $(seq "${deaths:-1}"); do
 		keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
-		# shellcheck disable=SC2046
-		kill -KILL $(pgrep -f "^dfuse-locks $m") "$(server)"
+		holder=$(pgrep -f "^dfuse-locks $m" || :)
+		kill -KILL "$(server)"
 		eventually serves "$keeper"
-		eventually pgrep -f "^dfuse-locks $m"
+		eventually has_holder_but "$holder"
+		[ -z "$holder" ] || { sleep 1 && kill -KILL "$holder"; }
 	done
 	kill -STOP "$keeper"
 	signal_engines CONT
@@ -118,7 +120,8 @@ takeover_slow() { # locks wait for a successor for longer than the service keeps
 	slow_crash not flock -w 6 "$m.other/locked" true
 	wait $!
 	[ "$(cat "$m.other/locked")" = late ]
-	deaths=2 slow_crash not flock -w 6 "$m.other/locked" true # as by a scheduler that kills in several passes
+	sleep 1 # the last takeover starts a round of the agent, which must not meet the next death
+	deaths=2 slow_crash not flock -w 6 "$m.other/locked" true # each keeper starts a holder of its own
 	wait $!
 	slow_crash flock -w 60 "$m.other/locked" true
 	not wait $!
