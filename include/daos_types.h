@@ -11,6 +11,9 @@
 #include <stdbool.h>
 #include <ctype.h>
 #include <limits.h>
+#ifndef PATH_MAX /* strict ISO C hides it, and NAME_MAX */
+#include <linux/limits.h>
+#endif
 #include <uuid/uuid.h>
 
 #include <gurt/types.h>

@@ -56,8 +56,16 @@ foreach name : all_headers
 endforeach
 compiled_alone = [static_library('headers_alone', alone_c, 'test_abi.c', 'test_signatures.c',
   include_directories: inc, build_by_default: true)]
-compiled_alone += static_library('headers_c11', alone_c[0], c_args: together,
-  override_options: ['c_std=gnu11'], include_directories: inc, build_by_default: true)
+# The project's -std overrides the option c_std, so these name theirs in c_args.
+compiled_alone += static_library('headers_c11', alone_c[0], c_args: ['-std=gnu11'] + together,
+  include_directories: inc, build_by_default: true)
+# The headers of the client interface need no extension of ISO C. The others use types of POSIX.
+strict_args = ['-std=c11', '-U_GNU_SOURCE']
+foreach name : public_headers['']
+  strict_args += ['-include', name]
+endforeach
+compiled_alone += static_library('headers_strict_c11', alone_c[0], c_args: strict_args,
+  include_directories: inc, build_by_default: true)
 if have_cpp
   cpp_args = ['-Wno-unused-parameter', '-Wno-missing-field-initializers']
   compiled_alone += static_library('headers_alone_cpp', alone_cpp, cpp_args: cpp_args + ['-std=gnu++23'],
