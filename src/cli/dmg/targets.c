@@ -319,6 +319,9 @@ run_pool_accept_loss(struct cli *cli)
 	    dmg_call(cli, "pool-targets", json_pack("{s:s,s:s}", "pool", pool, "op", "accept-loss"),
 		     DMG_CHANGE_MS, NULL, NULL);
 
+	if (rc == -DER_INVAL) /* the answer of a server or a leader that lacks the operation */
+		return cli_explain(cli, "; a server runs an earlier release, so finish the "
+					"upgrade of all servers, and run 'dmg system upgrade'");
 	if (rc == 0)
 		fprintf(cli_out(cli),
 			"The exclusion is final. 'dmg system query' lists the containers that stay "

@@ -158,6 +158,7 @@ upgrade_from_10_0_0() { # no writer stops, and no mount is made again
 	dmg system restart --rolling --ranks=4
 	fails_with 10.0.0 dmg -l s1 system upgrade
 	fails_with 10.0.0 dmg -l s1 pool upgrade tank
+	for node in s1 s5; do fails_with "dmg system upgrade" dmg -l $node pool accept-loss tank; done
 	dmg system restart --rolling --ranks=0-3
 	releases_are "$new"{,,,,}
 	replace_programs c1 "$prefix"
