@@ -11,6 +11,7 @@
 #include <sys/param.h>
 
 #include <daos_api.h>
+#include <daos_array.h>
 
 #include "base/cleanup.h"
 #include "base/err.h"
@@ -29,13 +30,14 @@ struct merge {
 	/* If NULL, all of `data` is written, provided that the range is unchanged since the epoch
 	 * `since`. */
 	const uint8_t *original;
-	uint64_t off, len, since;
+	uint64_t off, len, since, uncut_since;
 };
 
 struct piece {
 	struct obj *obj;
 	uint64_t number; /* of its chunk's dkey */
 	daos_recx_t recx;
+	uint64_t uncut_since;
 };
 
 /* Write a piece, on the condition that it is unchanged since that epoch. With `since` 0 it fetches
@@ -50,6 +52,7 @@ piece_transfer(struct op *op, struct piece *p, const uint8_t *buf, uint64_t sinc
 	daos_key_t dkey;
 	struct obj_io io = {.flags = has_condition ? OBJ_COND_UNCHANGED : 0,
 			    .unchanged_since = has_condition ? since : 0,
+			    .uncut_since = has_condition ? p->uncut_since : 0,
 			    .keeps_holes = true,
 			    .dkey = &dkey,
 			    .iod_nr = 1,
@@ -116,7 +119,8 @@ merge_run(struct op *op, struct array *array, const struct merge *m)
 		uint64_t idx = (m->off + done) % chunk_cells;
 		struct piece p = {.obj = array->obj,
 				  .number = (m->off + done) / chunk_cells + 1,
-				  .recx = {idx, MIN(m->len - done, chunk_cells - idx)}};
+				  .recx = {idx, MIN(m->len - done, chunk_cells - idx)},
+				  .uncut_since = m->uncut_since};
 
 		rc = m->original != NULL ? piece_merge(op, &p, m->data + done, m->original + done)
 					 : piece_transfer(op, &p, m->data + done, MAX(m->since, 1));
@@ -194,6 +198,19 @@ merge_op(struct op *op, void *arg)
 	return array != NULL ? merge_run(op, array, m) : -DER_NO_HDL;
 }
 
+/* A transaction can have no condition on truncations, so it reads the size. */
+static int
+size_check(const struct merge *m)
+{
+	daos_size_t size;
+	int rc;
+
+	if (m->uncut_since == 0)
+		return 0;
+	rc = daos_array_get_size(m->oh, m->th, &size, NULL);
+	return rc == 0 && size < m->off + m->len ? -DER_NONEXIST : rc;
+}
+
 static int
 merge_in_tx(struct merge *m)
 {
@@ -206,7 +223,7 @@ merge_in_tx(struct merge *m)
 	if (rc != 0)
 		return rc;
 	for (int attempt = 1; rc == 0; attempt++) {
-		rc = op_run(NULL, merge_op, m, sizeof(*m));
+		rc = size_check(m) ?: op_run(NULL, merge_op, m, sizeof(*m));
 		if (rc == 0)
 			rc = daos_tx_commit(m->th, NULL);
 		if (rc != -DER_TX_RESTART)
@@ -227,18 +244,28 @@ dc_epoch_seen(void)
 
 int
 dc_array_write_unchanged(daos_handle_t oh, const void *data, daos_off_t off, daos_size_t len,
-			 daos_epoch_t since)
+			 daos_epoch_t since, daos_epoch_t uncut_since)
 {
-	struct merge m = {.oh = oh, .data = data, .off = off, .len = len, .since = since};
+	struct merge m = {.oh = oh,
+			  .data = data,
+			  .off = off,
+			  .len = len,
+			  .since = since,
+			  .uncut_since = uncut_since};
 
 	return op_run(NULL, merge_op, &m, sizeof(m));
 }
 
 int
 dc_array_merge(daos_handle_t oh, const void *data, const void *original, daos_off_t off,
-	       daos_size_t len)
+	       daos_size_t len, daos_epoch_t uncut_since)
 {
-	struct merge m = {.oh = oh, .data = data, .original = original, .off = off, .len = len};
+	struct merge m = {.oh = oh,
+			  .data = data,
+			  .original = original,
+			  .off = off,
+			  .len = len,
+			  .uncut_since = uncut_since};
 	int rc = op_run(NULL, merge_op, &m, sizeof(m));
 
 	if (rc == -DER_AGAIN)

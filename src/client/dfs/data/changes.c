@@ -14,7 +14,7 @@
 
 #include "client/array/merge.h"
 #include "client/dfs/core/series.h"
-#include "client/dfs/data/data.h"
+#include "client/dfs/data/io.h"
 #include "client/dfs/delegation/host.h"
 #include "client/dfs/inode/opens.h"
 
@@ -24,11 +24,12 @@ struct changes {
 	const uint8_t *data, *original;
 	daos_off_t off;
 	daos_size_t len;
+	struct dfs_size_mark mark;
 };
 
 /* Write the range to the file's array. With c->original it is merged, and otherwise written only if
  * it is unchanged after the epoch `since`. EAGAIN: the file has no array, or another client has
- * written there meanwhile. */
+ * written there meanwhile. ENODATA: as for dfs_write_changes(). */
 static int
 array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 {
@@ -42,11 +43,15 @@ array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 	if (rc != 0)
 		return rc;
 	series_reached(obj->inode, c->off + c->len);
-	der = c->original != NULL ? dc_array_merge(oh, c->data, c->original, c->off, c->len)
-				  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since);
-	rc = array_changed(obj->dfs, obj->inode, oh, der == -DER_AGAIN ? 0 : daos_der2errno(der));
+	der = c->original != NULL
+		  ? dc_array_merge(oh, c->data, c->original, c->off, c->len, c->mark.epoch)
+		  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since, c->mark.epoch);
+	rc = der == -DER_AGAIN || der == -DER_NONEXIST ? 0 : daos_der2errno(der);
+	rc = array_changed(obj->dfs, obj->inode, oh, rc);
 	if (obj->dfs->delegs == NULL) /* as in array_written() */
 		rc = write_tell(obj->dfs, obj->inode, c->off, c->off + c->len, rc);
+	if (rc == 0 && der == -DER_NONEXIST)
+		return ENODATA;
 	return rc == ESTALE || (rc == 0 && der != 0) ? EAGAIN : rc;
 }
 
@@ -55,12 +60,13 @@ int
 dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
 		  uint64_t generation)
 {
-	daos_epoch_t since = dc_epoch_seen();
+	const daos_epoch_t since = dc_epoch_seen();
+	const struct changes c = {.data = data, .off = off, .len = len, .mark.epoch = since};
 
 	if (generation == 0 || generation != dfs_obj_cover(obj, false) ||
 	    (inode_entry(obj->inode).flags & E_HANDED_OUT) != 0)
 		return EAGAIN;
-	return array_write(obj, &(struct changes){.data = data, .off = off, .len = len}, since);
+	return array_write(obj, &c, since);
 }
 
 /* The read leaves the target's clock above `now`. A condition fails also where the servers cannot
@@ -71,7 +77,7 @@ dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since)
 	const daos_epoch_t now = dc_epoch_seen();
 	daos_size_t got;
 	uint8_t byte;
-	const struct changes same = {.data = &byte, .off = off, .len = 1};
+	const struct changes same = {.data = &byte, .off = off, .len = 1, .mark.epoch = now};
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){&byte, 1, 1}};
 
 	if (dfs_read(obj->dfs, obj, &sgl, off, &got, NULL) != 0 || got == 0)
@@ -96,6 +102,10 @@ run_next(const struct changes *c, daos_size_t *at)
 static int
 runs_write(dfs_obj_t *obj, const struct changes *c)
 {
+	const struct dfs_parts inside = {.since = c->mark.epoch,
+					 .end = c->off + c->len,
+					 .is_small = c->mark.is_small,
+					 .is_writeback = true};
 	daos_range_t ranges[RUNS_MAX];
 	d_iov_t iovs[RUNS_MAX];
 	int rc = 0;
@@ -108,11 +118,10 @@ runs_write(dfs_obj_t *obj, const struct changes *c)
 			d_iov_set(&iovs[nr], (void *)(c->data + at - len), len);
 		}
 		if (nr > 0)
-			rc =
-			    dfs_writex(obj->dfs, obj, &(dfs_iod_t){.iod_nr = nr, .iod_rgs = ranges},
-				       &(d_sg_list_t){.sg_nr = nr, .sg_iovs = iovs}, NULL);
+			rc = write_inside(obj, &(dfs_iod_t){.iod_nr = nr, .iod_rgs = ranges},
+					  &(d_sg_list_t){.sg_nr = nr, .sg_iovs = iovs}, &inside);
 	}
-	return rc;
+	return rc == EAGAIN ? ENODATA : rc;
 }
 
 /* Write the changed bytes. After a conflict, the range is halved until it has few runs, because a
@@ -132,16 +141,20 @@ changes_write(dfs_obj_t *obj, struct changes c, uint32_t *conflict_nr)
 		return runs_write(obj, &c);
 	if (++*conflict_nr == CONFLICTS_MAX)
 		return rc;
-	rc = changes_write(obj, (struct changes){c.data, c.original, c.off, half}, conflict_nr);
-	c = (struct changes){c.data + half, c.original + half, c.off + half, c.len - half};
+	rc = changes_write(obj, (struct changes){c.data, c.original, c.off, half, c.mark},
+			   conflict_nr);
+	c = (struct changes){c.data + half, c.original + half, c.off + half, c.len - half, c.mark};
 	return rc != 0 ? rc : changes_write(obj, c, conflict_nr);
 }
 
 int
 dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
-		  daos_size_t len)
+		  daos_size_t len, struct dfs_size_mark mark)
 {
-	return changes_write(obj, (struct changes){data, original, off, len}, &(uint32_t){0});
+	const struct changes c = {data, original, off, len, mark};
+
+	/* An array knows nothing of a truncation in the entry. */
+	return mark.is_small ? runs_write(obj, &c) : changes_write(obj, c, &(uint32_t){0});
 }
 
 /* A target with a slow clock could give a later write an epoch below the array's newest one, and so

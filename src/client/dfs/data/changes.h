@@ -6,6 +6,13 @@
 #include <daos.h>
 #include <daos_fs.h>
 
+/* The state before a caller finds out that a range lies within a file. */
+struct dfs_size_mark {
+	/* From dc_epoch_seen(). The query of the size gives later truncations a higher one. */
+	daos_epoch_t epoch;
+	bool is_small;
+};
+
 #pragma GCC visibility push(default)
 
 /* Get the dfs_known.version of a file with an array, and make sure that every later write changes
@@ -20,9 +27,10 @@ int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_siz
  * found out. It writes the byte again, with the value that it has. */
 bool dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since);
 /* Write only the bytes of data that differ from the original. EAGAIN: those bytes are scattered,
- * and other clients keep writing between them. */
+ * and other clients keep writing between them. ENODATA: the file may have been truncated since the
+ * mark, and some bytes were not written. */
 int dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
-		      daos_size_t len);
+		      daos_size_t len, struct dfs_size_mark mark);
 
 #pragma GCC visibility pop
 

@@ -7,16 +7,16 @@
 #define CLIENT_DFS_DATA_DATA_H
 
 #include "client/dfs/attr/attr.h"
+#include "client/dfs/data/held.h"
 
 /* --- small.c: files whose data is in their entry. --- */
 
 /* These may return EDIT_ARRAY: the data is in the array, or has to move there. */
 
 int small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl);
-/* Write to a small file. If earlier_end is not 0, the write continues an earlier part that ended
- * there, and fails with EAGAIN if the byte before that offset is zero or missing. */
+/* Write to a small file. EAGAIN: as for dfs_write_part(). */
 int small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
-		const d_sg_list_t *sgl, daos_off_t earlier_end);
+		const d_sg_list_t *sgl, const struct dfs_parts *earlier);
 /* Apply a write, or a new size, to the small file in ed, within a callback of inode_edit(). */
 int small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl);
 int small_resize(struct edit *ed, daos_size_t size);

@@ -17,8 +17,9 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 /* What the earlier parts of a write have stored. */
 struct dfs_parts {
 	daos_epoch_t since; /* no truncation that ended until this epoch has removed any of it */
-	daos_off_t end; /* the offset after their last byte that is not zero; 0: there is none */
-	bool is_small;  /* the file was small when that byte was stored, or last found */
+	daos_off_t end;    /* the offset after their last byte that is not zero; 0: there is none */
+	bool is_small;     /* the file was small when that byte was stored, or last found */
+	bool is_writeback; /* no part: `end` is only a size that the file had */
 };
 
 /* dfs_write() of a further part. EAGAIN: it has failed, because a truncation may have removed the

@@ -20,7 +20,7 @@ struct io {
 	d_sg_list_t *sgl;
 	d_sg_list_t own_sgl; /* when the caller had none */
 	d_iov_t iov;
-	struct dfs_parts earlier; /* zeros except in dfs_write_part() */
+	struct dfs_parts earlier; /* zeros except in dfs_write_part() and write_inside() */
 	int (*run)(struct io *io);
 };
 
@@ -34,6 +34,10 @@ int io_init_list(struct io *io, dfs_obj_t *obj, const dfs_iod_t *iod, d_sg_list_
 /* Start a job that calls run() with a copy of *io, and then completes the event. */
 int io_launch(const struct io *io, int (*run)(struct io *io), daos_event_t *ev,
 	      int (*launch)(daos_event_t *ev, dc_job_fn_t fn, void *arg));
+
+/* dfs_write_part() for a list of ranges. */
+int write_inside(dfs_obj_t *obj, const dfs_iod_t *iod, d_sg_list_t *sgl,
+		 const struct dfs_parts *earlier);
 
 /* Return the array's handle, or an invalid one if the open file needs a request first. */
 daos_handle_t array_if_ready(const dfs_obj_t *obj);

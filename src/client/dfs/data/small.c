@@ -179,7 +179,7 @@ struct writing {
 	struct dfs_inode *inode;
 	const daos_array_iod_t *iod;
 	const d_sg_list_t *sgl;
-	daos_off_t earlier_end;
+	const struct dfs_parts *earlier;
 };
 
 /* Is the running job the only call on the file? Beside another one, its update may conflict. */
@@ -198,24 +198,38 @@ static int
 write_fn(struct edit *ed, void *arg)
 {
 	const struct writing *w = arg;
+	const daos_off_t end = w->earlier->end;
 	int rc;
 
-	if (w->earlier_end > 0 && (ed->e.flags & E_SMALL) != 0 &&
-	    (ed->e.body_len < w->earlier_end || ed->more.body[w->earlier_end - 1] == 0))
+	if (end > 0 && (ed->e.flags & E_SMALL) != 0 &&
+	    (ed->e.body_len < end || (!w->earlier->is_writeback && ed->more.body[end - 1] == 0)))
 		return EAGAIN;
-	rc = ed->conflict_nr >= CONFLICTS_MAX ? EDIT_ARRAY : small_put(ed, w->iod, w->sgl);
+	/* After a move, the write that has recalled these pages could overtake their writebacks. */
+	rc = ed->conflict_nr >= CONFLICTS_MAX && !w->earlier->is_writeback
+		 ? EDIT_ARRAY
+		 : small_put(ed, w->iod, w->sgl);
 	if (rc == 0 && job_is_alone(w->inode))
 		dc_job_data_next();
 	return rc;
 }
 
+static int
+recall_fn(struct edit *ed, void *arg)
+{
+	return (ed->e.flags & E_SMALL) != 0 ? 0 : EDIT_ARRAY;
+}
+
+/* Nodes store their dirty pages before they let a change of the data pass, and two of them wait for
+ * each other then. A writeback needs no such order, so it recalls them with an empty change. */
 int
 small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
-	    const d_sg_list_t *sgl, daos_off_t earlier_end)
+	    const d_sg_list_t *sgl, const struct dfs_parts *earlier)
 {
-	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl, .earlier_end = earlier_end};
-	int rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
+	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl, .earlier = earlier};
+	int rc = earlier->is_writeback ? inode_edit(dfs, inode, 0, recall_fn, NULL) : 0;
 
+	if (rc == 0)
+		rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
 	/* Perhaps only the directory's target is full, and the array has space. */
 	return rc == ENOSPC ? EDIT_ARRAY : rc;
 }

@@ -149,7 +149,7 @@ write_steps(struct io *io)
 	if (rc != 0 || bytes == 0)
 		return rc;
 	rc = (inode_entry(io->inode).flags & E_SMALL) != 0
-		 ? small_write(io->dfs, io->inode, &io->iod, io->sgl, io->earlier.end)
+		 ? small_write(io->dfs, io->inode, &io->iod, io->sgl, &io->earlier)
 		 : EDIT_ARRAY;
 	if (rc == EDIT_ARRAY) {
 		rc = write_prepare(io->dfs, io->inode, &oh);
@@ -209,14 +209,28 @@ dfs_write(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, daos_eve
 	return rc == 0 ? write_start(obj, &io, ev) : rc;
 }
 
+static int
+part_write(dfs_obj_t *obj, struct io *io, const struct dfs_parts *earlier)
+{
+	io->earlier = *earlier;
+	return earlier->is_small ? write_run(io) : write_direct(obj, io, NULL);
+}
+
 int
 dfs_write_part(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, const struct dfs_parts *earlier)
 {
 	struct io io = {0};
-	const int rc = write_check(obj->dfs, obj) ?: io_init(&io, obj, sgl, off);
 
-	io.earlier = *earlier;
-	return rc ?: earlier->is_small ? write_run(&io) : write_direct(obj, &io, NULL);
+	return write_check(obj->dfs, obj) ?: io_init(&io, obj, sgl, off) ?: part_write(obj, &io, earlier);
+}
+
+int
+write_inside(dfs_obj_t *obj, const dfs_iod_t *iod, d_sg_list_t *sgl,
+	     const struct dfs_parts *earlier)
+{
+	struct io io = {0};
+
+	return write_check(obj->dfs, obj) ?: io_init_list(&io, obj, iod, sgl) ?: part_write(obj, &io, earlier);
 }
 
 /* A truncation that removes any of the earlier parts removes their last byte. dc_array_fence()

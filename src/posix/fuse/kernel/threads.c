@@ -133,6 +133,7 @@ notifier_start(struct dfuse *d)
 	notifier_init(d, &d->notifier, NOTIFIER_PREPARES, 1);
 	notifier_init(d, &d->relay, NOTIFIER_SENDS, 1);
 	notifier_init(d, &d->range_notifier, NOTIFIER_SENDS, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->load_notifier, NOTIFIER_SENDS, NOTIFIER_THREADS_MAX);
 	notifier_init(d, &d->inode_lock_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
 	notifier_init(d, &d->stat_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
 	notifier_init(d, &d->call_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
@@ -149,6 +150,7 @@ notifier_dismiss(struct dfuse *d)
 {
 	threads_dismiss(&d->relay);
 	threads_dismiss(&d->range_notifier);
+	threads_dismiss(&d->load_notifier);
 }
 
 void
@@ -157,6 +159,7 @@ notifier_stop(struct dfuse *d)
 	thread_stop(&d->notifier);
 	thread_stop(&d->relay);
 	thread_stop(&d->range_notifier);
+	thread_stop(&d->load_notifier);
 	thread_stop(&d->call_threads);
 	thread_stop(&d->inode_lock_threads);
 	thread_stop(&d->stat_threads);

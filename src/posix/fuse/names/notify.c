@@ -262,7 +262,7 @@ size_send(struct dfuse *d, struct notice *notice)
  * limit.
  */
 static int
-range_send(struct node *n, struct flush like, struct notice_wait wait)
+range_send(struct notifier *t, struct node *n, struct flush like, struct notice_wait wait)
 {
 	struct flush *flush = malloc(sizeof(*flush));
 	bool async = request_may_be_async(), sent;
@@ -276,7 +276,7 @@ range_send(struct node *n, struct flush like, struct notice_wait wait)
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
 	size_notification_begin(n);
-	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait) == 0;
+	sent = enqueue_until(t, &flush->notice, until_ns, wait) == 0;
 	size_notification_end(n);
 	d->range_waiter_nr -= async;
 	return sent                                                                  ? 0
@@ -287,7 +287,8 @@ range_send(struct node *n, struct flush like, struct notice_wait wait)
 int
 notify_range(struct node *n, off_t off, off_t len)
 {
-	return range_send(n, (struct flush){.notice.send = flush_send, .off = off, .len = len},
+	return range_send(&n->vol->d->range_notifier, n,
+			  (struct flush){.notice.send = flush_send, .off = off, .len = len},
 			  (struct notice_wait){0});
 }
 
@@ -296,20 +297,30 @@ notify_range_unless(struct node *n, off_t off, off_t len, bool (*stops)(void *ar
 {
 	_Atomic pid_t sender = 0;
 
-	return range_send(n,
+	return range_send(&n->vol->d->range_notifier, n,
 			  (struct flush){.notice = {.send = flush_send, .sender = &sender},
 					 .off = off,
 					 .len = len},
 			  (struct notice_wait){.stops = stops, .arg = arg});
 }
 
-int
-notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender)
+static bool
+always(void *arg)
 {
-	return range_send(n,
-			  (struct flush){.notice = {.send = size_send, .sender = ret_sender},
-					 .off = (off_t)size - 1},
-			  (struct notice_wait){0});
+	return true;
+}
+
+int
+notify_size(struct node *n, uint64_t size, bool in_load, _Atomic pid_t *ret_sender)
+{
+	struct dfuse *d = n->vol->d;
+	const int rc =
+	    range_send(in_load ? &d->load_notifier : &d->range_notifier, n,
+		       (struct flush){.notice = {.send = size_send, .sender = ret_sender},
+				      .off = (off_t)size - 1},
+		       (struct notice_wait){.stops = in_load ? always : NULL});
+
+	return rc == EAGAIN ? 0 : rc;
 }
 
 void

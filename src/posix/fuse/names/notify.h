@@ -75,8 +75,9 @@ int notify_range(struct node *n, off_t off, off_t len);
 /* The same, but once the thread that sends it is blocked, wait only until stops(arg). EAGAIN: the
  * thread goes on. */
 int notify_range_unless(struct node *n, off_t off, off_t len, bool (*stops)(void *arg), void *arg);
-/* In a job: raise the size that the kernel has of an open file. No page changes. */
-int notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender);
+/* In a job: raise the size that the kernel has of an open file. No page changes. The kernel then
+ * locks the last page, for which a load must not wait. */
+int notify_size(struct node *n, uint64_t size, bool in_load, _Atomic pid_t *ret_sender);
 /* Make the kernel forget a name. Notifications are sent in order. */
 void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */

@@ -519,6 +519,10 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 	if (rc == 0 && !answered) {
 		buf = malloc(size + 1);
 		rc = buf != NULL ? read_now(h, buf, size, off, &got) : ENOMEM;
+		if (rc == 0 && loads) {
+			rc = size_raise_for_load(n, &pio, off + got, asked_ns);
+			again = rc == EAGAIN;
+		}
 		pio.waits = true; /* for a truncation on this node */
 		if (rc == 0 && loads && got < size) {
 			rc = size_check_read(h, &pio, off + got, asked_ns);

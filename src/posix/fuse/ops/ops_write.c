@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <sys/param.h>
 
+#include "client/array/merge.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/delay.h"
 #include "posix/fuse/ops/ops.h"
@@ -154,6 +155,27 @@ mapping_write(struct handle *h, char *data, size_t len, off_t off)
 	return rc;
 }
 
+/* A truncation after the cut refuses the update, and so does one that is still in progress. */
+static int
+writeback_cut_and_store(struct handle *h, const char *data, size_t size, off_t off)
+{
+	enum { PAUSE_MAX_MS = 64 };
+
+	for (uint64_t ms = 0;; ms = MIN(2 * ms + 1, PAUSE_MAX_MS)) {
+		const struct dfs_size_mark mark = {.epoch = MAX(dc_epoch_seen(), 1),
+						   .is_small = obj_has_flag(h->obj, E_SMALL)};
+		size_t len = size;
+		int rc = writeback_cut(h, off, &len);
+
+		if (rc == 0 && len > 0)
+			rc = writeback_store(h, data, size, len, off, mark);
+		if (rc != ENODATA)
+			return rc;
+		if (ms > 0 && job_wait(&ms, ms * MS_NS) != 0)
+			request_insist();
+	}
+}
+
 static int
 writeback_run(struct handle *h, const char *data, size_t size, off_t off)
 {
@@ -161,13 +183,9 @@ writeback_run(struct handle *h, const char *data, size_t size, off_t off)
 
 	if (rc != 0)
 		return rc;
-	do {
-		size_t len = size;
-
-		rc = writeback_cut(h, off, &len);
-		if (rc == 0 && len > 0)
-			rc = writeback_store(h, data, size, len, off);
-	} while (rc != 0 && pages_readmit(h->node, request_admission()));
+	do
+		rc = writeback_cut_and_store(h, data, size, off);
+	while (rc != 0 && pages_readmit(h->node, request_admission()));
 	told_note_seen(h->node, false);
 	return rc;
 }

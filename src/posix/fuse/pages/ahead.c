@@ -149,7 +149,7 @@ ahead_read(fuse_req_t req, struct handle *h, struct page_io *read)
 		return false;
 	node_lock(n);
 	good = rd.bytes == rd.len && outdated_ns_locked(n) == rd.version[0] && !read->stale &&
-	       !read_may_be_mapped(h);
+	       !read_may_be_mapped(h) && !needs_raise_locked(n, read, read->off + read->size);
 	node_unlock(n);
 	good = good && (!read->recorded || parts_record(n, read, &rd));
 	if (good && loads)

@@ -76,6 +76,7 @@ struct coherence {
 	_Atomic uint32_t futile_nr;
 	/* Under the node's lock: */
 	bool covering;                  /* the first load is getting the watch */
+	uint32_t giving_nr;             /* jobs in entry_give_up() */
 	off_t written_off, written_end; /* by writebacks since the last fsync() */
 };
 
@@ -550,6 +551,14 @@ mapping_watch_pages(struct node *n)
 	uint32_t doubt_nr;
 	bool has_moved;
 
+	node_lock(n);
+	while (m->giving_nr > 0) { /* the entry would not hold up a write to the array */
+		node_unlock(n);
+		if (job_await(&m->giving_nr) != 0)
+			request_insist();
+		node_lock(n);
+	}
+	node_unlock(n);
 	if (obj_has_flag(n->obj, E_SMALL) && dfs_obj_prepare_array(n->obj) != 0)
 		return false;
 	if (!is_tracked(m) || !m->filled || !dfs_watch_obtain(n->obj, &m->watch, false))
@@ -628,6 +637,30 @@ delegations_probe(struct node *n)
 	mappings_check_due(d);
 }
 
+/* Nothing tells which bytes of a small file the other node changes, so the earlier stores have to
+ * reach the servers first. A write of this node that is under way may have recalled that node, and
+ * be waiting for its stores in the same way. */
+static void
+entry_give_up(struct node *n)
+{
+	struct opened *o = n->opened;
+	struct coherence *m = coherence_of(o);
+	bool is_writing;
+
+	node_lock(n);
+	is_writing = has_page_io_locked(o, PAGE_IO_WRITEBACK) ||
+		     has_page_io_locked(o, PAGE_IO_DIRECT) || has_page_io_locked(o, PAGE_IO_CACHED);
+	m->giving_nr++;
+	node_unlock(n);
+	pages_discard(n);
+	node_lock(n);
+	if (!is_writing)
+		page_ios_await_locked(n, PAGE_IO_WRITEBACK);
+	m->giving_nr--;
+	node_unlock(n);
+	job_wake(&m->giving_nr);
+}
+
 /* A change that has recalled the file is still to come, so a check would not find it. */
 static void
 ending_run(void *arg)
@@ -640,9 +673,12 @@ ending_run(void *arg)
 	free(arg);
 	if (is_open && e.is_entry_changing && e.is_changing && e.until_ns == 0)
 		coherence_of(n->opened)->contended = true;
-	if (is_open && !watch_continue(n, e.until_ns) &&
-	    (e.is_entry_changing || (e.is_changing && mapping_may_drop(n->opened))))
-		pages_discard(n);
+	if (is_open && !watch_continue(n, e.until_ns)) {
+		if (e.is_entry_changing && (e.is_changing || e.until_ns != 0))
+			entry_give_up(n);
+		else if (e.is_entry_changing || (e.is_changing && mapping_may_drop(n->opened)))
+			pages_discard(n);
+	}
 	all = mappings_lock(n);
 	all->drop_nr -= is_awaited(&e);
 	mappings_unlock(all);

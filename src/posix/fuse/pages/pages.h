@@ -12,6 +12,7 @@
 #define POSIX_FUSE_PAGES_H
 
 #include "base/invariant.h"
+#include "client/dfs/data/changes.h"
 #include "posix/fuse/handle.h"
 #include "posix/fuse/pages/page_io.h"
 
@@ -91,6 +92,11 @@ void size_fall_await(struct node *n);
 /* Raise the size of an open file. The caller has dropped the last page since it learned the size.
  * EAGAIN: the file was truncated after asked_ns. */
 int size_raise(struct node *n, uint64_t size, uint64_t asked_ns);
+/* Could a mapping store into bytes of this load, which end at `end`, beyond the kernel's size? Its
+ * writeback would leave them out. */
+bool needs_raise_locked(const struct node *n, const struct page_io *load, uint64_t end);
+/* Raise the size in that case, before the answer. EAGAIN: repeat the load. */
+int size_raise_for_load(struct node *n, struct page_io *load, uint64_t end, uint64_t asked_ns);
 /* Prepare an answer with attributes. `shown` says that a program will see *size; otherwise this may
  * replace it with the newest known size. Returns whether the kernel may cache the attributes. */
 bool size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown);
@@ -277,9 +283,11 @@ int load_record(struct node *n, const struct page_io *load, const char *data, si
 int outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len);
 /* Record that the kernel has put these bytes into its pages, before they are stored. */
 int cache_change_record(struct handle *h, off_t off, const char *data, size_t len);
-/* Store the changes in the first len bytes of a writeback. EIO: it cannot tell them for a page. */
-int writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off);
-/* Return EIO if writeback_store() has failed in that way since this handle last called either of
+/* Store the changes in the first len bytes of a writeback, which the file had after the mark. EIO:
+ * it cannot tell them for a page. ENODATA: the file may be shorter now. */
+int writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off,
+		    struct dfs_size_mark mark);
+/* Return EIO if writeback_store() has failed with EIO since this handle last called either of
  * these two functions. */
 int conflict_report(struct handle *h);
 void conflicts_forget_locked(struct handle *h);

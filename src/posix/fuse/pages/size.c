@@ -240,15 +240,12 @@ size_fall_await(struct node *n)
 	node_close(n);
 }
 
-/*
- * The raise leaves an empty page, for which the kernel would not repeat a failed read. A write
- * through the cache may also have cleared what lay between the old size and its offset.
- */
+/* The lock is released meanwhile. */
 static int
-raise_locked(struct node *n, uint64_t size)
+raise_send_locked(struct node *n, uint64_t size, bool in_load)
 {
 	struct kernel_size *s = &n->size;
-	uint64_t shrunk_ns = s->shrunk_ns, from = s->least;
+	const uint64_t from = s->least;
 	struct opened *o = n->opened;
 	struct sizing *z = sizing_of(o);
 	bool is_unknown = size > s->newest;
@@ -262,7 +259,7 @@ raise_locked(struct node *n, uint64_t size)
 	z->raise_nr++;
 	list_push_back(&z->raises, &raise.link);
 	node_unlock(n);
-	rc = notify_size(n, size, &raise.sender);
+	rc = notify_size(n, size, in_load, &raise.sender);
 	node_lock(n);
 	z->raise_nr--;
 	z->raised_to = size;
@@ -272,6 +269,22 @@ raise_locked(struct node *n, uint64_t size)
 	s->most = MAX(s->most, size);
 	job_wake(&z->raise_nr);
 	growth_waiters_wake_locked(o);
+	return rc;
+}
+
+/*
+ * The raise leaves an empty page, for which the kernel would not repeat a failed read. A write
+ * through the cache may also have cleared what lay between the old size and its offset.
+ */
+static int
+raise_locked(struct node *n, uint64_t size)
+{
+	struct kernel_size *s = &n->size;
+	const uint64_t shrunk_ns = s->shrunk_ns, from = s->least;
+	struct opened *o = n->opened;
+	struct sizing *z = sizing_of(o);
+	int rc = raise_send_locked(n, size, false);
+
 	if (rc == 0 && (o->cached_nr > 0 || n->paged)) {
 		node_unlock(n);
 		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
@@ -297,6 +310,54 @@ size_raise(struct node *n, uint64_t size, uint64_t asked_ns)
 		rc = EAGAIN;
 	if (rc == 0 && size > n->size.least)
 		rc = raise_locked(n, size);
+	node_unlock(n);
+	return rc;
+}
+
+/* A successor that has yet to learn the size raises it in pages_resume(). */
+bool
+needs_raise_locked(const struct node *n, const struct page_io *load, uint64_t end)
+{
+	const struct kernel_size *s = &n->size;
+
+	if (!load->recorded || (s->most == SIZE_UNKNOWN && s->newest == 0))
+		return false;
+	return end > MAX(s->least, (uint64_t)load->off) &&
+	       (end > s->newest || is_raising_locked(n->opened));
+}
+
+/* The load has locked the old last page, unless the size has fallen since the kernel sent it. */
+static int
+load_raise_prepare_locked(struct node *n, struct page_io *load, uint64_t end, uint64_t asked_ns)
+{
+	const uint64_t newest = n->size.newest;
+	int rc = 0;
+
+	page_io_set_waiting(n->opened, load, true);
+	size_expect_locked(n, end, asked_ns);
+	if (newest < (uint64_t)load->off) {
+		node_unlock(n);
+		rc = pages_drop_range(n, newest, load->off);
+		node_lock(n);
+	}
+	do
+		rc = rc ?: setters_await_locked(n) ?: lowerings_await_locked(n);
+	while (rc == 0 && has_setter_locked(n->opened));
+	page_io_set_waiting(n->opened, load, false);
+	return rc == 0 && asked_ns <= n->size.shrunk_ns ? EAGAIN : rc;
+}
+
+/* It leaves size.least alone, so the next refresh drops the pages as after any other raise. */
+int
+size_raise_for_load(struct node *n, struct page_io *load, uint64_t end, uint64_t asked_ns)
+{
+	int rc = 0;
+
+	node_lock(n);
+	if (needs_raise_locked(n, load, end))
+		rc = load_raise_prepare_locked(n, load, end, asked_ns);
+	if (rc == 0 && !load->stale && needs_raise_locked(n, load, end))
+		rc = raise_send_locked(n, end, true);
 	node_unlock(n);
 	return rc;
 }

@@ -23,6 +23,7 @@
 struct writeback {
 	struct handle *handle;
 	off_t off;
+	struct dfs_size_mark mark;
 	size_t size;  /* that the kernel has sent */
 	size_t bytes; /* of whole pages, as the following are */
 	char *pages, *originals, *stored;
@@ -380,7 +381,8 @@ changes_store(struct writeback *w, size_t len, bool *known)
 			w->conflict_off = w->off + (off_t)skip;
 	}
 	if (rc == 0)
-		rc = dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len);
+		rc =
+		    dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len, w->mark);
 	/* The kernel does not send what lies beyond its size. */
 	memcpy(w->originals, w->pages, w->size);
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
@@ -415,10 +417,12 @@ conflict_tell(struct node *n, off_t off)
 }
 
 static int
-differences_store(struct handle *h, const char *data, size_t size, size_t len, off_t off)
+differences_store(struct handle *h, const char *data, size_t size, size_t len, off_t off,
+		  struct dfs_size_mark mark)
 {
 	struct writeback w = {.handle = h,
 			      .off = off,
+			      .mark = mark,
 			      .size = size,
 			      .bytes = roundup(size, getpagesize()),
 			      .conflict_off = -1};
@@ -446,7 +450,8 @@ differences_store(struct handle *h, const char *data, size_t size, size_t len, o
 }
 
 int
-writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off)
+writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off,
+		struct dfs_size_mark mark)
 {
 	struct node *n = h->node;
 	uint64_t generation = 0;
@@ -454,8 +459,9 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 
 	INVARIANT(off % getpagesize() == 0 && len <= size);
 	if (may_lack_write(n, off, len))
-		return h->holder.loss == LOST_NOTHING ? differences_store(h, data, size, len, off)
-						      : EIO;
+		return h->holder.loss == LOST_NOTHING
+			   ? differences_store(h, data, size, len, off, mark)
+			   : EIO;
 	if (!dfs_delay_write(n->obj, data, len, &(off_t){off}, false, &rc)) {
 		if (h->holder.loss != LOST_NOTHING)
 			return EIO;
@@ -466,7 +472,7 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 		rc = dfs_write_covered(h->obj, data, off, len, generation);
 	}
 	if (rc == EAGAIN)
-		return differences_store(h, data, size, len, off);
+		return differences_store(h, data, size, len, off, mark);
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
 }
 

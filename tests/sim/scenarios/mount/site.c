@@ -260,6 +260,13 @@ peer_hear(struct host *h, daos_obj_id_t file, struct deleg_range range, uint64_t
 }
 
 static void
+peer_recall(struct host *h, const daos_obj_id_t *oids, uint32_t nr)
+{
+	while (site.peer_stalls)
+		dc_sleep(SC_MS);
+}
+
+static void
 peer_watch_ended(struct host *h, struct dfs_watch *watch, bool is_changing)
 {
 }
@@ -451,7 +458,8 @@ site_play(void)
 	host_open(&site.other, &site.sc, 0, &attr);
 	dfs_serve(site.other.dfs);
 	OK(host_run(&site.other, files_create, NULL));
-	site.peer = (struct host){.pages_changed = peer_hear, .watch_ended = peer_watch_ended};
+	site.peer = (struct host){
+	    .recall = peer_recall, .pages_changed = peer_hear, .watch_ended = peer_watch_ended};
 	host_open(&site.peer, &site.sc, 2, NULL);
 	dfs_serve(site.peer.dfs);
 	host_delegate(&site.peer, HOST_CACHES);

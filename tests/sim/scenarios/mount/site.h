@@ -55,7 +55,8 @@ void other_hand_out(void);
 /* The second is the write of a mount that dies before it can tell other nodes. */
 void peer_write(off_t off, const void *data, size_t len);
 void peer_write_untold(off_t off, const void *data, size_t len);
-/* Get the page delegation. While the peer stalls, it follows no change, which holds up writers. */
+/* Get the page delegation. While the peer stalls, it follows no change or recall, which holds up
+ * writers. */
 void peer_map(void);
 void peer_stall(bool stalls);
 /* As a mount does when it has written the page back. */

@@ -1,6 +1,7 @@
 /* What a writeback stores. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -337,6 +338,124 @@ read_into_mapping_is_stored(const struct kernel_conf *conf)
 	CHECK(sys_msync(f) == 0 && other_byte(0) == 'r' && mapped_load(f, 0) == 'r');
 }
 
+/* --- the end of the file --- */
+
+static void
+grown_page_store(struct file *f, off_t size)
+{
+	other_write(size, filled, 1000);
+	CHECK(mapped_load(f, size + 500) == FILL && mapped_store(f, size + 500, 's') == 0);
+	CHECK(sys_msync(f) == 0 && other_byte(size + 500) == 's' && other_size() == size + 1000);
+}
+
+/* A node without pages is not told. */
+static void
+grown_page_keeps_store(const struct kernel_conf *conf)
+{
+	grown_page_store(mapped(O_RDWR), ARRAY_BYTES);
+}
+
+static void
+grown_small_file_keeps_store(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_load(f, 0) == FILL);
+	grown_page_store(f, SMALL_BYTES);
+}
+
+/* The page is loaded before the node has followed the extension. */
+static void
+growing_page_keeps_store(const struct kernel_conf *conf)
+{
+	struct io write = {.off = ARRAY_BYTES, .data = filled, .len = 1000};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	other_begin_writing();
+	task_sleep(20 * MS);
+	dropper = trap_spring(AT_NOTIFICATION, other_write_run, &write, &writer);
+	CHECK(mapped_load(f, ARRAY_BYTES + 500) == FILL);
+	CHECK(mapped_store(f, ARRAY_BYTES + 500, 's') == 0);
+	task_finish(dropper, writer);
+	CHECK(sys_msync(f) == 0 && other_byte(ARRAY_BYTES + 500) == 's');
+}
+
+/* Begin a truncation at this time after an msync(), which may be negative. */
+static void
+truncation_race(struct file *f, off_t size, int64_t delay_ns)
+{
+	struct io cut = {.off = 1000};
+	struct task *first, *second;
+
+	CHECK(mapped_store(f, size - 10, 's') == 0);
+	first = delay_ns < 0 ? task_start(other_truncate_run, &cut) : task_start(msync_run, f);
+	task_sleep(llabs(delay_ns) + 1);
+	second = delay_ns < 0 ? task_start(msync_run, f) : task_start(other_truncate_run, &cut);
+	task_join(first);
+	task_join(second);
+	CHECK(other_size() == cut.off);
+}
+
+static void
+writeback_undoes_no_truncation(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	for (int64_t delay_us = -1500; delay_us < 500; delay_us += 50) {
+		other_write(1000, filled, ARRAY_BYTES - 1000);
+		CHECK(sys_fstat_size(f) == ARRAY_BYTES);
+		truncation_race(f, ARRAY_BYTES, delay_us * 1000);
+	}
+}
+
+/* --- small files --- */
+
+enum { SMALL_PAGE_NR = 8 };
+
+/* The writebacks of so many pages conflict with each other, and take longer than a recall. That no
+ * longer waits for the kernel's last answer. */
+static struct file *
+small_file_dirty(void)
+{
+	struct file *f;
+
+	other_write(0, filled, SMALL_PAGE_NR * PAGE);
+	f = mapped(O_RDWR);
+	for (off_t idx = 0; idx < SMALL_PAGE_NR; idx++)
+		CHECK(mapped_store(f, idx * PAGE + 10, 's') == 0);
+	task_sleep(200 * MS);
+	CHECK(other_finds_small_file());
+	return f;
+}
+
+/* The first writeback moves the file, so each seed has one attempt. */
+static void
+writeback_undoes_no_small_truncation(const struct kernel_conf *conf)
+{
+	truncation_race(small_file_dirty(), SMALL_PAGE_NR * PAGE,
+			(int64_t)(conf->seed % 4) * 20000);
+}
+
+/* The write waits for the writebacks, which the peer holds up, but not for the end of a lease. */
+static void
+later_write_beats_store_in_small_file(const struct kernel_conf *conf)
+{
+	struct io write = {.off = PAGE, .data = filled, .len = (SMALL_PAGE_NR - 1) * PAGE};
+	struct file *f = small_file_dirty();
+	struct task *writer;
+
+	peer_map();
+	peer_stall(true);
+	writer = task_start(other_write_run, &write);
+	CHECK(!task_ends_within(writer, 200 * MS));
+	peer_stall(false);
+	CHECK(task_ends_within(writer, 1000 * MS) && sys_msync(f) == 0);
+	for (off_t idx = 0; idx < SMALL_PAGE_NR; idx++)
+		CHECK(other_byte(idx * PAGE + 10) == (idx == 0 ? 's' : FILL));
+}
+
 const struct scene writeback_scenes[] = {
     SCENE(writeback_keeps_other_bytes),
     SCENE(later_write_beats_store),
@@ -361,5 +480,11 @@ const struct scene writeback_scenes[] = {
     SCENE(page_that_lacks_write_is_not_whole),
     SCENE(store_follows_direct_read),
     SCENE(read_into_mapping_is_stored, .fits = traces_callers),
+    SCENE(grown_page_keeps_store),
+    SMALL_SCENE(grown_small_file_keeps_store),
+    SCENE(growing_page_keeps_store),
+    SCENE(writeback_undoes_no_truncation),
+    SMALL_SCENE(writeback_undoes_no_small_truncation),
+    SMALL_SCENE(later_write_beats_store_in_small_file),
     {},
 };
