@@ -4,8 +4,10 @@
  */
 #include "cli/daos/cont_destroy.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include <daos_uns.h>
 
@@ -79,20 +81,39 @@ is_plain_url(const char *path)
 	return plain;
 }
 
-/* duns_destroy_path() always evicts, because a mount has the containers behind its links open.
- * Check for handles besides that one. */
 static bool
-is_used_elsewhere(const struct target *t, const char *link)
+has_more_handles(const struct target *t, uint32_t nr)
 {
 	Quota__HandlesRep *rep;
-	struct dfuse_usage usage;
-	const bool in_mount = getxattr(link, USAGE_XATTR "0", &usage, sizeof(usage)) > 0;
-	bool used;
+	bool has_more;
 
 	if (dc_cont_handles(t->poh, t->cont, &rep) != 0)
 		return false;
-	used = rep->handle_nr > (in_mount ? 1 : 0);
+	has_more = rep->handle_nr > nr;
 	protobuf_c_message_free_unpacked(&rep->base, NULL);
+	return has_more;
+}
+
+/*
+ * duns_destroy_path() always evicts, because a mount has the containers behind its links open.
+ * Check for handles besides that one. The descriptor makes the mount keep it. The mount may still
+ * be closing those of earlier lookups, so a refusal waits for that.
+ */
+static bool
+is_used_elsewhere(const struct target *t, const char *link)
+{
+	enum { LOOK_NR = 60, PAUSE_MS = 50 };
+	const int fd = open(link, O_PATH | O_CLOEXEC);
+	struct dfuse_usage usage;
+	const bool in_mount = getxattr(link, USAGE_XATTR "0", &usage, sizeof(usage)) > 0;
+	bool used = has_more_handles(t, in_mount ? 1 : 0);
+
+	for (int i = 0; used && in_mount && i < LOOK_NR; i++) {
+		usleep(PAUSE_MS * 1000);
+		used = has_more_handles(t, 1);
+	}
+	if (fd >= 0)
+		close(fd);
 	return used;
 }
 
