@@ -24,6 +24,7 @@ SETTINGS = {".clang-tidy": "c", ".flake8": "python", ".shellcheckrc": "shell"}
 ROOT = Path(__file__).resolve().parent.parent
 # A sixth of the analyzer's default budget for one function, so that a file takes about a second.
 TIDY_FLAGS = ["-xc", "-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
+MOVED_LINE = r"^#(include |ifndef \w+_H$|define \w+_H$)"
 TIDY_BATCH = 12  # files in one run
 MYPY = ["mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--ignore-missing-imports", "--follow-imports=silent",
         "--no-site-packages", "--scripts-are-modules", "--no-error-summary", "--cache-dir=build/mypy"]
@@ -70,31 +71,33 @@ def language(name: str) -> str:
     return "shell" if re.match(rb"#!.*\b(ba|da)?sh\b", first) else ""
 
 
-def changed_since(commit: str) -> set[str]:
-    """The files with other lines than in the commit. A move does not count, and neither do the includes and guards that it changes."""
-    fields = iter(git("diff", "-M", "--numstat", r"-I^#(include |ifndef \w+_H$|define \w+_H$)", commit))
-    changed = set()
-    for field in fields:
-        added, removed, name = field.split("\t")
-        if not name:  # the old and the new name follow
-            _, name = next(fields), next(fields)
-        if (added, removed) != ("0", "0"):
-            changed.add(name)
-    return changed
-
-
 def c_code(text: str) -> list[str]:
-    """The words of C source, without the comments that mean nothing to clang-tidy."""
+    """The words of C source, without the comments that mean nothing to clang-tidy, and without the lines that a move changes."""
     def keep(match: re.Match[str]) -> str:
         return " " if match[0].startswith("/") and "NOLINT" not in match[0] else match[0]
+    text = re.sub(f"(?m){MOVED_LINE}.*", "", text)
     return re.sub(r"""(?s)/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'""", keep, text).split()
 
 
-def has_only_new_comments(name: str, commit: str) -> bool:
-    if language(name) != "c":
+def has_only_new_comments(name: str, old_object: str) -> bool:
+    if not name.endswith((".c", ".h")) or not os.path.isfile(name):
         return False
-    old = subprocess.run(["git", "show", f"{commit}:{name}"], capture_output=True, text=True, errors="replace")
+    old = subprocess.run(["git", "show", old_object], capture_output=True, text=True, errors="replace")
     return old.returncode == 0 and c_code(old.stdout) == c_code(Path(name).read_text(errors="replace"))
+
+
+def changed_since(commit: str) -> set[str]:
+    """The files with other code than in the commit. A move does not count, and neither do the includes and guards that it changes."""
+    fields = iter(git("diff", "-M", "--numstat", f"-I{MOVED_LINE}", commit))
+    changed = set()
+    for field in fields:
+        added, removed, name = field.split("\t")
+        old_name = name
+        if not name:  # the old and the new name follow
+            old_name, name = next(fields), next(fields)
+        if (added, removed) != ("0", "0") and not has_only_new_comments(name, f"{commit}:{old_name}"):
+            changed.add(name)
+    return changed
 
 
 def unreleased(files: list[str]) -> list[str]:
@@ -102,7 +105,7 @@ def unreleased(files: list[str]) -> list[str]:
     release = subprocess.run(["tools/last-release.sh"], stdout=subprocess.PIPE, text=True).stdout.strip() or FIRST_RELEASE
     changed = {*changed_since(release), *git("ls-files", "--others", "--exclude-standard")}
     languages = {SETTINGS[name] for name in changed & SETTINGS.keys()}
-    return [name for name in files if language(name) in languages or (name in changed and not has_only_new_comments(name, release))]
+    return [name for name in files if name in changed or language(name) in languages]
 
 
 class CFlags:
