@@ -279,6 +279,20 @@ job_array() { # the tasks of one user on one node
 	task 14 clean-dfuse.sh
 	eventually ended 14
 
+	# A warned task keeps its locks if the one that has dfuse is killed first.
+	for id in 19 20; do task $id launch-dfuse.sh; done
+	(exec 5>"$dir/last" && flock 5 && mkfifo go && read -r <go && echo checkpoint >&5) &
+	eventually test -p go
+	{ task_processes 20; task_processes 19; } | xargs kill -TERM
+	sleep 1 # a round of the agent must not meet the death
+	task_processes 19 | xargs kill -STOP
+	eventually killed 19
+	eventually serves 20
+	echo >go
+	wait $!
+	task 20 clean-dfuse.sh
+	eventually ended 20
+
 	# The locks of a killed task end, although a task that was suspended during the handover still is.
 	for id in 16 17 18; do task $id launch-dfuse.sh; done
 	start-dfuse.sh -m "$work/second" --pool "$pool" --cont root

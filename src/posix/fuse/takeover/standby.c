@@ -173,6 +173,8 @@ stand_by(const struct dfuse_conf *conf, const char *name, int listener)
 		const bool warned = is_warned(getpid());
 
 		vacant_nr = server == 0 ? vacant_nr + 1 : 0;
+		if (warned && vacant_nr == 1) /* the locks would not outlast the yielding */
+			sessions_hold();
 		if (vacant_nr > (warned ? YIELD_NR : 0))
 			successor = successor_start(conf) ?: successor;
 		else if (server != 0 && warned && server == successor)
