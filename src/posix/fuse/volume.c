@@ -147,6 +147,10 @@ volume_connect(struct volume *vol, const char *pool, const char *cont, char *err
 		     : 0;
 	char advice[ADVICE_LEN];
 
+	/* A successor would give a further container up, with its open files. */
+	if (rc == -DER_AGENT_COMM && vol != vol->d->home && vol->d->resuming &&
+	    vol->d->conf.role == ROLE_SUCCESSOR)
+		successor_fail(vol->d, "the agent has not answered");
 	if (rc != 0)
 		return fail_der(err, err_len, "cannot connect to pool", pool, rc,
 				pool_advice(rc, pool, false, advice));

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests takeover_locks takeover_libraries
-full_tests takeover_open_files takeover_after_core_dump
+full_tests takeover_open_files takeover_after_core_dump takeover_agent_restart
 full_tests takeover_hidden_effects takeover_slow takeover_overloaded takeover_contested_locks takeover_given_up_lock
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
@@ -471,6 +471,34 @@ takeover_volumes() { # files of further containers and of snapshots stay open
 	exec 7<&- 8>&-
 	cmp "$m"/further/dir/{,.snapshots/old/}file
 	unmount "$m"
+}
+
+takeover_agent_restart() { # the agent is away when the successor opens a linked container again
+	local agent writer
+	mkdir agent
+	sed -E "s|^runtime_dir:.*|runtime_dir: $work/agent|; /^(log_file|telemetry)/d" sys/etc/daos_agent.yml >agent.yml
+	daos_agent -o agent.yml &
+	agent=$!
+	eventually test -S agent/daos_agent.sock
+	D_LOG_FILE=$work/restart.log mount_at restart --agent-dir="$work/agent"
+	daos container create --type=POSIX --path "$m/link" tank linked
+	(exec 7>"$m/link/file" && mkfifo is_open && read -r <is_open && echo late >&7) &
+	writer=$!
+	eventually test -p is_open
+	signal_engines STOP
+	kill -KILL "$(server)"
+	sleep 1 # the successor gets its holds, and then waits for the servers
+	kill "$agent"
+	wait "$agent"
+	signal_engines CONT
+	eventually sh -c 'grep "cannot connect\|cannot take over" restart.log*'
+	daos_agent -o agent.yml &
+	agent=$!
+	echo >is_open
+	wait "$writer"
+	[ "$(cat "$m/link/file")" = late ]
+	unmount "$m"
+	kill "$agent"
 }
 
 takeover_old_kernel() { # without resending, a replacement fails no call, and a crash leaves none waiting
