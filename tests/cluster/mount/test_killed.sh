@@ -24,13 +24,14 @@ notifier_waits() { grep -ls '^notify' /proc/"$server"/task/*/comm | sed 's/comm$
 mount_and_hold() {
 	"${@:5}" mkdir "$1"
 	"${@:5}" env LD_PRELOAD="$work/held.so" HELD_REQUEST="$2" HELD_FILE="$1/lock" HELD_ARMED="$work/signals/armed" \
-		dfuse -m "$1" --pool "$3" --cont "$4"
+		HELD_CLOSING="$work/signals/closing" dfuse -m "$1" --pool "$3" --cont "$4"
 	server=$(pgrep -f -- "^([^ ]*/)?dfuse -m $1 ")
 	keeper=$(pgrep -P "$server" -x dfuse-keeper)
 	rm -f signals/*
 	# shellcheck disable=SC2016 # the inner shell expands them
 	"${@:5}" bash -c 'exec 7>"$1/lock" && flock 7 && touch "$1/file" "$2/armed" && echo $$ >"$2/pid" &&
 		exec daos filesystem evict "$1/file"' - "$1" "$work/signals" &
+	eventually test -e signals/closing
 	eventually notifier_waits
 	program=$(<signals/pid)
 	if [ "$2" = read ]; then sleep 1; fi # for dfuse to read it

@@ -4,7 +4,8 @@
  * thread closes the file $HELD_FILE first.
  *
  * That happens once, when the file $HELD_ARMED exists. With HELD_REQUEST=read dfuse reads the
- * request and loses it. Otherwise it reads no further request.
+ * request and loses it. Otherwise it reads no further request. The file $HELD_CLOSING appears when
+ * the thread can wait for nothing but that close().
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -73,6 +74,7 @@ notification_hold(void)
 	fd = open(getenv("HELD_FILE"), O_WRONLY);
 	is_holding = true;
 	poll(NULL, 0, 200); /* for the reads that have begun */
+	mknod(getenv("HELD_CLOSING"), S_IFREG | 0644, 0);
 	close(fd);
 }
 
