@@ -209,7 +209,8 @@ int ctx_peer(struct ctx *ctx, uint32_t rank, const char *uri, uint32_t tag,
 	     struct rpc_peer **ret_peer);
 
 /* Nobody answered there just now: for a second, and twice as long each time that it happens again
- * within a minute, whoever has a choice had better ask elsewhere. */
+ * within a minute, whoever has a choice had better ask elsewhere. A peer that was silent is pinged
+ * while somebody asks about it, and its answer ends the doubt. */
 void ctx_peer_doubt(struct ctx *ctx, uint32_t rank, uint32_t tag);
 bool ctx_peer_doubted(struct ctx *ctx, uint32_t rank, uint32_t tag);
 

@@ -17,7 +17,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/bounds.h"
 #include "base/os/compat.h"
+#include "base/time_units.h"
 #include "client/core/client_internal.h"
 #include "client/core/long_call.h"
 #include "client/core/ms_endpoint.h"
@@ -27,6 +29,7 @@
 #include "net/rpc/rpc_silence.h"
 #include "net/rpc/rpc_attended.h"
 #include "net/rpc/rpc_start.h"
+#include "net/rpc/rpc_stuck.h"
 #include "runtime/turn.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -64,9 +67,11 @@ struct ctx_peer {
 	uint32_t rank;
 	uint32_t tag;
 	struct rpc_peer *peer;
-	struct rpc_ep *ep;     /* of the peer */
-	uint64_t doubt_ns;     /* until then */
-	uint64_t doubt_ms;     /* the length of that */
+	struct rpc_ep *ep;  /* of the peer */
+	uint64_t doubt_ns;  /* until then */
+	uint64_t doubt_ms;  /* the length of that */
+	uint64_t silent_ns; /* when it was last found silent; 0 if it answered, but did not serve */
+	uint64_t pinged_ns; /* the last ping since then */
 	char uri[RPC_URI_MAX]; /* of tag 0 */
 };
 enum { DOUBT_MS = 1000, DOUBT_MAX_MS = 32000, DOUBT_OVER_MS = 60000 };
@@ -241,14 +246,28 @@ ctx_peer_doubt(struct ctx *ctx, uint32_t rank, uint32_t tag)
 	else if (cp->doubt_ns < now && cp->doubt_ms < DOUBT_MAX_MS)
 		cp->doubt_ms *= 2;
 	cp->doubt_ns = now + cp->doubt_ms * 1000000;
+	/* An engine whose device hangs answers pings, so those prove nothing about it. */
+	cp->silent_ns =
+	    cp->peer != NULL && rpc_peer_heard_ns(cp->peer) + DOUBT_MS * MS_NS <= now ? now : 0;
 }
 
 bool
 ctx_peer_doubted(struct ctx *ctx, uint32_t rank, uint32_t tag)
 {
 	struct ctx_peer *cp = peer_find(ctx, rank, tag);
+	const uint64_t now = xs_now_ns(ctx->xs);
 
-	return cp != NULL && cp->doubt_ns > xs_now_ns(ctx->xs);
+	if (cp == NULL || cp->doubt_ns <= now)
+		return false;
+	if (cp->silent_ns == 0 || cp->peer == NULL)
+		return true;
+	if (rpc_peer_heard_ns(cp->peer) > cp->silent_ns)
+		return false;
+	if (now >= max_u64(cp->silent_ns, cp->pinged_ns) + DOUBT_MS * MS_NS) {
+		cp->pinged_ns = now;
+		rpc_peer_greet(cp->peer);
+	}
+	return true;
 }
 
 int

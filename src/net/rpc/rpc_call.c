@@ -28,6 +28,7 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
 #include "net/rpc/rpc_start.h"
+#include "net/rpc/rpc_stuck.h"
 
 enum { SLOT_NR_FIRST = 64 };
 

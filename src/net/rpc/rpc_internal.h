@@ -283,8 +283,6 @@ bool rpc_peer_has_room(const struct rpc_peer *peer, uint32_t body_len);
 /* Queue a frame; body pieces are copied. */
 int rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 		   uint32_t body_nr);
-/* An empty ping, whose answer brings the peer's incarnation and proof. */
-void rpc_peer_greet(struct rpc_peer *peer);
 void rpc_peer_doubted(const struct rpc_peer *peer);
 /* Nothing is under way with the peer, and only the caller's references hold it. */
 bool rpc_peer_is_idle(const struct rpc_peer *peer, uint32_t own_refs);

@@ -18,5 +18,7 @@ void rpc_ep_stuck_while(struct rpc_ep *ep, const _Atomic bool *flag);
 void rpc_ep_on_doubt(struct rpc_ep *ep, void (*fn)(const char *uri, void *arg), void *arg);
 /* Return when anything last came from the peer, even the answer to a ping, or 0. */
 uint64_t rpc_peer_heard_ns(const struct rpc_peer *peer);
+/* Send an empty ping, and do not wait. The answer brings the peer's incarnation and proof. */
+void rpc_peer_greet(struct rpc_peer *peer);
 
 #endif

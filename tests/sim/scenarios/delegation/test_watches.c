@@ -427,6 +427,35 @@ watches_await(struct site *s)
 		f->ended_nr = f->changing_nr = 0;
 }
 
+/* However often the engines have been silent, the watches are back soon after they answer again. */
+static void
+repeated_silence(uint64_t seed)
+{
+	/* After a failed request, a mount asks for no delegation of that object for five seconds.
+	 */
+	enum { SILENCE_NR = 6, SILENCE_S = 9, BACK_S = 7 };
+	struct site *s = site_open(seed, 0);
+
+	each_file(s, file_open);
+	for (uint32_t i = 0; i < SILENCE_NR; i++) {
+		struct call call = {.fn = watches_renew, .arg = s};
+		uint32_t waited_s = 0;
+
+		for (uint32_t idx = 0; idx < FILE_NR; idx++)
+			OK(on(s, OTHER, change, idx));
+		node_cut(s->hosts[JOB].node, true);
+		host_spawn(&s->hosts[JOB], &call);
+		sim_run_for(s->sc.sim, SILENCE_S * SC_SEC);
+		node_cut(s->hosts[JOB].node, false);
+		(void)host_await(&s->hosts[JOB], &call, 90);
+		while (on(s, JOB, watches_renew, 0) != 0) {
+			SC_CHECK(++waited_s <= BACK_S);
+			sim_run_for(s->sc.sim, SC_SEC);
+		}
+	}
+	site_close(s);
+}
+
 static struct dfs_known
 known_of(struct site *s, uint32_t idx)
 {
@@ -1071,6 +1100,7 @@ main(int argc, char **argv)
 	    {"fixed_versions_change", fixed_versions_change},
 	    {"pages_follow", pages_follow},
 	    {"pages_of_paused_node", pages_of_paused_node},
+	    {"repeated_silence", repeated_silence},
 	    {"absent_homes", absent_homes},
 	    {"storm", storm},
 	    {"idle_files_stay", idle_files_stay},
