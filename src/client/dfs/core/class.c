@@ -162,15 +162,6 @@ class_is_ec(daos_oclass_id_t cid)
 }
 
 uint32_t
-class_data_nr(daos_oclass_id_t cid)
-{
-	uint32_t data, failures;
-
-	class_strength(cid, &data, &failures);
-	return data;
-}
-
-uint32_t
 class_failures(daos_oclass_id_t cid)
 {
 	uint32_t data, failures;

@@ -63,7 +63,6 @@ bool class_is_refused(const dfs_t *dfs, daos_oclass_id_t cid);
 /* Return EINVAL for such a class, and say why. */
 int class_allowed(daos_handle_t coh, daos_oclass_id_t cid);
 bool class_is_ec(daos_oclass_id_t cid);
-uint32_t class_data_nr(daos_oclass_id_t cid);  /* the data cells of a stripe; 0 without parity */
 uint32_t class_failures(daos_oclass_id_t cid); /* how many it tolerates */
 /* Return the replicated class that survives as many failures as this erasure-coded one. */
 daos_oclass_id_t class_replicated(daos_oclass_id_t cid);

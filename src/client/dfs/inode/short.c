@@ -44,8 +44,7 @@ classes_fit(daos_obj_id_t dir, daos_obj_id_t array)
  *
  * If the removal has already wasted a request on the guess that the file is small, and the mount is
  * not a daemon's (dfs_serve()), this avoids the query by returning the largest short size. The
- * punch then goes to all members. With at most two data members, that costs at most one more disk
- * flush.
+ * punch then goes to more members than necessary, but only for the first such file in a row.
  */
 static daos_size_t
 size_guess(dfs_t *dfs, const struct name_change *nc, const struct dfs_entry *e)
@@ -56,7 +55,7 @@ size_guess(dfs_t *dfs, const struct name_change *nc, const struct dfs_entry *e)
 		return size;
 	if ((e->flags & E_ARRAY_TIME) != 0)
 		return 1; /* it has at most one cell */
-	return nc->has_tried_plain && !dfs->serves && class_data_nr(daos_obj_id2class(e->oid)) <= 2
+	return nc->has_tried_plain && !dfs->serves
 		   ? min(chunk_for_new(dfs, NULL, e->chunk_size), DC_SHORT_BYTES)
 		   : DC_SIZE_UNKNOWN;
 }

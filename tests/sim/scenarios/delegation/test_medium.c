@@ -273,7 +273,7 @@ lookups_are_batched(uint64_t seed)
 	site_close(s);
 }
 
-/* The first removal has guessed a small file, so with a wide code it needs one more. */
+/* That includes the first removal, which has guessed a small file. */
 static void
 removal_takes_three_requests(uint64_t seed)
 {
@@ -283,8 +283,7 @@ removal_takes_three_requests(uint64_t seed)
 	for (s->idx = 0; s->idx < FILE_NR; s->idx++) {
 		s->query_nr = s->other_nr = 0;
 		on(s, &s->reader, file_remove);
-		SC_CHECK(s->other_nr > 0 && s->query_nr + s->other_nr <=
-						3U + (s->idx == 0 && s->class == OC_EC_4P1G2));
+		SC_CHECK(s->other_nr > 0 && s->query_nr + s->other_nr <= 3);
 	}
 	site_close(s);
 }
