@@ -47,13 +47,16 @@ oid_class_bearing(uint32_t failure_nr)
 	return classes[failure_nr < nr ? failure_nr : nr - 1];
 }
 
-/* Targets to leave out of the count, from the environment; 0 = by the rule. */
+/* Targets to leave out of the count, from the environment; 0 = by the rule. Every new file needs
+ * it, so it is read only once. */
 static uint32_t
 gx_reserved(void)
 {
-	const char *env = getenv("D_GX_RESERVED");
+	static _Atomic int64_t reserved = -1;
 
-	return env == NULL ? 0 : (uint32_t)strtoul(env, NULL, 10);
+	if (reserved < 0)
+		reserved = (uint32_t)strtoul(getenv("D_GX_RESERVED") ?: "0", nullptr, 10);
+	return reserved;
 }
 
 static struct oclass_env
