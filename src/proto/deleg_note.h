@@ -22,7 +22,10 @@ enum deleg_note_flags {
 	NOTE_COVERED = 1 << 5,
 	/* A change of a marked object: the caller asks the file's home afterwards. */
 	NOTE_TELLS = 1 << 6,
-	NOTE_FLAGS = 127,
+	/* With NOTE_UNOPENED, from level 11 on: the caller no longer needs the open delegation of
+	 * this grant. It still sends its CLOSE. */
+	NOTE_CLOSES = 1 << 7,
+	NOTE_FLAGS = 255,
 };
 
 struct deleg_note {
@@ -30,7 +33,7 @@ struct deleg_note {
 	uint8_t flags; /* enum deleg_note_flags */
 	/* With NOTE_OPENS: */
 	uint32_t tag;    /* a hash of the file's id, or 0 if that is not known yet */
-	uint64_t grant;  /* names the delegation; also with NOTE_COVERED */
+	uint64_t grant;  /* names the delegation; also with NOTE_COVERED and NOTE_CLOSES */
 	uint64_t client; /* client_token() */
 	/* Not 0: the request changes names, and this becomes the time of their directories. */
 	uint64_t time_ns;

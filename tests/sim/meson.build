@@ -309,6 +309,10 @@ test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/t
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: 'sim')
 test('sim_medium', executable('test_sim_medium', 'scenarios/delegation/test_medium.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: ['sim', 'sanitized'])
+test_sim_turns = executable('test_sim_turns', 'scenarios/delegation/test_turns.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_turns', test_sim_turns, env: {'SIM_RUNS': '1'}, suite: 'sim')
+test('sim_turns_many', test_sim_turns, env: long_run + {'SIM_RUNS': '300'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_cold', executable('test_sim_cold', 'scenarios/delegation/test_cold.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: ['sim', 'sanitized'])
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',

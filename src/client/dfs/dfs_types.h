@@ -135,6 +135,8 @@ enum {
 struct leaving_slot {
 	_Atomic uint32_t nr;    /* under way */
 	_Atomic uint32_t ended; /* the value of dfs.left_nr when the last one ended */
+	/* The open delegation of the last small file that was closed under such a name, or 0. */
+	_Atomic uint64_t closed_grant;
 };
 
 /* A part of a mount's inodes, under shard_lock() of its index. */

@@ -377,7 +377,7 @@ wr_note(struct codec_wr *w, const struct deleg_note *n)
 	wr_var(w, n->time_ns);
 	if ((n->flags & NOTE_OPENS) != 0 || n->time_ns != 0)
 		codec_wr_u32(w, n->tag);
-	if ((n->flags & (NOTE_OPENS | NOTE_COVERED)) != 0)
+	if ((n->flags & (NOTE_OPENS | NOTE_COVERED | NOTE_CLOSES)) != 0)
 		codec_wr_u64(w, n->grant);
 	if ((n->flags & NOTE_OPENS) != 0)
 		codec_wr_u64(w, n->client);
@@ -393,7 +393,7 @@ rd_note(struct codec_rd *rd, struct deleg_note *n)
 		codec_rd_fail(rd);
 	if ((n->flags & NOTE_OPENS) != 0 || n->time_ns != 0)
 		n->tag = codec_rd_u32(rd);
-	if ((n->flags & (NOTE_OPENS | NOTE_COVERED)) != 0)
+	if ((n->flags & (NOTE_OPENS | NOTE_COVERED | NOTE_CLOSES)) != 0)
 		n->grant = codec_rd_u64(rd);
 	if ((n->flags & NOTE_OPENS) != 0)
 		n->client = codec_rd_u64(rd);

@@ -83,6 +83,9 @@ enum generation_kind {
 uint64_t delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind kind);
 /* May other mounts have files of the slot's directory open? */
 bool delegs_others_open(struct slot s);
+/* The mount has got a lock of the slot's file. If nodes take turns in that directory, its target
+ * now grants the read delegation that it may have refused just before. */
+void delegs_note_lock(struct slot s);
 
 enum { FIRST_CHUNK_BYTES = 256 << 10 };
 /* Should the running job fetch the beginning of a file together with its size? */

@@ -266,6 +266,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
 	c->ranges_nr = 0;
+	c->retries_at_lock = true;
 	c->opened = deleg->opened;
 	c->until_ns = until_ns;
 	if ((deleg->flags & DELEG_BRIEF) == 0)
@@ -539,6 +540,23 @@ delegs_others_open(struct slot s)
 	opened = c != NULL && c->opened;
 	object_unlock(r, s.oid);
 	return opened;
+}
+
+void
+delegs_note_lock(struct slot s)
+{
+	struct delegs *r = delegs_of(s);
+	struct cached *c;
+
+	if (r == nullptr)
+		return;
+	object_lock(r, s.oid);
+	c = cached_find(r, s.oid, false);
+	if (c != nullptr && c->retries_at_lock && mono_ns() < c->retry_ns[GET_READ]) {
+		c->retries_at_lock = false;
+		c->retry_ns[GET_READ] = 0;
+	}
+	object_unlock(r, s.oid);
 }
 
 /* --- claiming --- */

@@ -145,6 +145,7 @@ struct cached {
 	uint64_t until_ns;
 	/* After a refusal: the earliest time for another GET of each kind. */
 	uint64_t retry_ns[GET_KIND_NR];
+	bool retries_at_lock; /* each grant allows one earlier GET, by delegs_note_lock() */
 	struct list target_leases;
 	struct list watches;
 	daos_obj_id_t file; /* for a page delegation: its file */

@@ -195,6 +195,8 @@ leader_ask(dfs_obj_t *obj, const struct lock_req *req, struct lock_rep *ret_rep)
 		if (rc != 0)
 			return rc;
 		rc = slot_call(p.slot, DAOS_TX_NONE, lock_send, &(struct asking){req, ret_rep});
+		if (rc == 0 && req->op == LOCK_OP_TAKE && ret_rep->result == LOCK_DONE)
+			delegs_note_lock(p.slot);
 		place_put(obj->dfs, &p);
 		if (rc != -DER_NONEXIST)
 			return daos_der2errno(rc);

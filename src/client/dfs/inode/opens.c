@@ -15,8 +15,10 @@
 
 #include <daos/common.h>
 
+#include "client/cont/adopt.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/inode/orphan.h"
+#include "proto/feature.h"
 
 enum { MOVES_MAX = 100, LEAVING_PAUSE_NS = 100000 };
 
@@ -39,6 +41,17 @@ leaving_end(dfs_t *dfs, uint32_t slot)
 {
 	leaving_of(dfs, slot)->ended = ++dfs->left_nr;
 	leaving_of(dfs, slot)->nr--;
+}
+
+void
+closed_note_add(dfs_t *dfs, uint32_t slot, struct dc_note *note)
+{
+	_Atomic uint64_t *grant = &leaving_of(dfs, slot)->closed_grant;
+
+	if (*grant == 0 || !dc_cont_has_feature(dfs->coh, FEAT_LEVEL_11))
+		return;
+	note->m.flags |= NOTE_CLOSES;
+	note->m.grant = atomic_exchange(grant, 0);
 }
 
 /* May another thread of this mount be removing or moving the file, or have done so since *since? A
@@ -404,6 +417,8 @@ open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 		resumed_end(dfs, o);
 	}
 	small = (inode->e.flags & E_SMALL) != 0 && !needs_home_locked(inode);
+	if (small && at_entry.grant != 0)
+		leaving_of(dfs, o->name_slot)->closed_grant = at_entry.grant;
 	inode_unlock(inode);
 	if (small && at_home.grant == 0) {
 		grant_close_later(dfs, inode->oid, at_entry);

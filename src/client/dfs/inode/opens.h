@@ -48,6 +48,10 @@ bool open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series);
  * moved. */
 void leaving_begin(dfs_t *dfs, uint32_t slot);
 void leaving_end(dfs_t *dfs, uint32_t slot);
+/* Let the removal of a name with this name_slot() end the open delegation of the last file that was
+ * closed there. Its queued return would come too late for another node that creates and removes the
+ * same name next, as with a journal or a lock file. That node would have to make an orphan. */
+void closed_note_add(dfs_t *dfs, uint32_t slot, struct dc_note *note);
 /* Prepare a transaction in which the inode e leaves the slot. *ret_opened: it may be open, so the
  * caller has to use opened_record(). */
 int inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s,

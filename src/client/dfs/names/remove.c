@@ -365,6 +365,7 @@ remove_unopened(struct removal *r, const struct dfs_entry *old)
 	struct dc_note note;
 
 	slot_note(&s, &note, NOTE_UNOPENED | NOTE_OF_FILES, &r->change);
+	closed_note_add(r->dir->dfs, name_slot(r->dir, r->name), s.note);
 	return entry_remove(s, DAOS_TX_NONE, old);
 }
 

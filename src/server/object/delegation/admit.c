@@ -424,6 +424,22 @@ release_await(struct obj_svc *svc, struct rpc_in *in)
 	in->held_ns[RPC_HELD_RECALL] += xs_now_ns(svc->xs) - now_ns;
 }
 
+/* Mounts that take turns under a lock disturb each other once in a turn. After a long series of
+ * changes by one of them, the reads of the next are likely to be worth a grant and its recall. */
+static void
+turn_note_change(struct record *r, uint64_t session)
+{
+	constexpr uint8_t SERIES_NR = 8;
+	constexpr uint8_t GRANT_NR = 2;
+
+	if (r->turn_of != session)
+		r->turn_of = 0;
+	if (r->changer != session)
+		r->change_nr = 0;
+	if (r->change_nr < SERIES_NR && ++r->change_nr == SERIES_NR)
+		r->turn_grant_nr = GRANT_NR;
+}
+
 int co_fn
 obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		 const struct obj_head *head, daos_obj_id_t oid, bool change)
@@ -436,6 +452,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 				 .change = change,
 				 .of_names = may_change_names(in->opc, head),
 				 .of_data = change && may_change_data(in, head)};
+	const bool of_locks = ((const struct obj_frame *)in->priv)->of_locks;
 	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS_NS;
 	bool waited = false;
 	struct record *r;
@@ -463,9 +480,13 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	INVARIANT(rc != 0 || obj_read_fixed(head) ||
 		  !record_is_held_by_others(record_of(svc, cont, oid, false), head->holder,
 					    UINT64_MAX, true));
-	if (rc != 0 || !change)
+	if (rc != 0 || !(change || of_locks))
 		return rc;
 	r = record_of(svc, cont, oid, false);
+	if (r != NULL && of_locks)
+		r->turn_of = head->holder;
+	if (!change)
+		return 0;
 	INVARIANT(r == NULL || !change_is_excluded(&a, r));
 	/* Another change has overtaken it, so it must come back with a later time. */
 	if (waited && head->note.time_ns != 0 &&
@@ -474,8 +495,10 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	/* Delayed changes name no time, so only the one that their holder stores is right. */
 	if (r != NULL && head->relies)
 		r->time_ns = 0;
-	if (r != NULL)
+	if (r != NULL) {
+		turn_note_change(r, head->holder);
 		record_changed(&svc->delegs, r, head->holder);
+	}
 	pass_begin(svc, in, head, oid);
 	return 0;
 }

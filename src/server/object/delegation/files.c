@@ -234,6 +234,17 @@ obj_delegs_open(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	return rc == -DER_BUSY ? -DER_AGAIN : rc;
 }
 
+/* A delegation that another client has asked about stays, because only the answer to its CLOSE
+ * tells the user to free the file. */
+static void
+closed_end(struct obj_delegs *t, const struct domain *d, const struct deleg_note *note)
+{
+	struct file_deleg *f = grant_find(t, d, note->user, note->grant);
+
+	if (f != NULL && f->mode == FILE_OPEN && !f->wanted)
+		file_deleg_free(t, f);
+}
+
 bool
 obj_delegs_refuse(struct obj_svc *svc, struct rpc_in *in, const struct cont_shard *cont,
 		  const struct obj_head *head, daos_obj_id_t oid, const daos_key_t *dkey)
@@ -244,6 +255,8 @@ obj_delegs_refuse(struct obj_svc *svc, struct rpc_in *in, const struct cont_shar
 
 	if ((head->note.flags & NOTE_UNOPENED) == 0)
 		return false;
+	if ((head->note.flags & NOTE_CLOSES) != 0)
+		closed_end(t, domain_find(svc, cont, false), &head->note);
 	key = dkey != NULL ? deleg_key(dkey) : DELEG_KEY_ALL;
 	r = record_of(svc, cont, oid, false);
 	if (opens_unknown(svc, cont, NULL))

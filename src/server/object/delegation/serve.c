@@ -79,6 +79,16 @@ was_changed_alone(const struct record *r, uint64_t now_ns)
 	return r->sole_asker != 0 && !others_lately(&r->changes, r->sole_asker, now_ns);
 }
 
+/* Use up a grant for a turn, if it is that of the caller. */
+static bool
+turn_grant_take(const struct call *c, struct record *r)
+{
+	if (r->turn_of != c->session || r->turn_grant_nr == 0)
+		return false;
+	r->turn_grant_nr--;
+	return true;
+}
+
 static bool
 may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 {
@@ -96,7 +106,8 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 		return false;
 	return may_add(c, own) && (unknown & (write ? SESSION_KINDS : SESSION_MAY_DELAY)) == 0 &&
 	       (!r->asked || !others_lately(write ? &r->uses : &r->changes, c->session, now_ns) ||
-		(!write && was_changed_alone(r, now_ns)) || is_calm_part(c, r));
+		(!write && (was_changed_alone(r, now_ns) || turn_grant_take(c, r))) ||
+		is_calm_part(c, r));
 }
 
 /* The caller's copy has followed its own changes. */

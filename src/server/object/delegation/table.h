@@ -59,6 +59,7 @@ struct record {
 		struct { /* directories */
 			struct visits uses, changes;
 			uint64_t sole_asker;  /* the session of all GETs so far, or 0 */
+			uint64_t turn_of;     /* the last locker, until another session's change */
 			uint64_t widening_ns; /* of the last request of a widening */
 			/* The time of the last change of names, and when that was noted. */
 			uint64_t time_ns, noted_ns;
@@ -81,6 +82,9 @@ struct record {
 	/* Parts: a change waits for a recall; how many have had to since the last quiet time. */
 	bool awaited;
 	uint8_t recall_nr;
+	/* Directories: the changes of `changer` in a row, and the grants that a long series has
+	 * earned for mounts whose turn it is. */
+	uint8_t change_nr, turn_grant_nr;
 };
 
 /* A session that has delegations here. */
