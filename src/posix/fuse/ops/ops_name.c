@@ -597,6 +597,21 @@ name_arrived(struct node *dir, const char *name, const struct dfs_entry *e)
 	node_forget(n, 1);
 }
 
+/* Linux checks no permission for a rename between two links of one file, and does nothing. It sends
+ * one only because of a second id. The source is read again, because it may have just moved. */
+static bool
+are_links_of_one_file(struct node *from, const char *name, struct node *to, const char *newname,
+		      struct dfs_entry *ret_e)
+{
+	dfs_t *dfs = from->vol->dfs;
+	struct dfs_entry target, again;
+
+	return dfs_entry_get(dfs, from->obj, name, ret_e) == 0 &&
+	       dfs_entry_get(dfs, to->obj, newname, &target) == 0 &&
+	       same_oid(ret_e->oid, target.oid) &&
+	       dfs_entry_get(dfs, from->obj, name, &again) == 0 && same_oid(ret_e->oid, again.oid);
+}
+
 void
 op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
 	  const char *newname, unsigned int flags)
@@ -620,6 +635,11 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 		bypass_keep_moved(from, name, kept_ms[1]);
 	if (rc == 0)
 		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
+	if (rc == EPERM && flags != RENAME_NOREPLACE &&
+	    are_links_of_one_file(from, name, to, newname, &e[0])) {
+		e[1] = (struct dfs_entry){};
+		rc = 0;
+	}
 	keep_move_end(from);
 	keep_move_end(to);
 	if (rc != 0) {
