@@ -207,6 +207,7 @@ ROWS = [
     ("an untraced truncation after a failed write counts", HOLE, "h->direct ? was.query_nr > 0 :", "h->direct ? true :",
      "failed_write_removes_nothing"),
     ("a read into a dropped page is lost", IO, "rc = mapped_read_store(h, buf, got, off);", ";", "read_into_mapping_is_stored"),
+    ("a read into a mapping undoes a truncation", WRITE, ".since = mark.epoch,", ".since = 0,", "read_into_mapping_undoes_no_truncation"),
     ("a page that may be stored into is a hole", IO, "holes_note_load(n, &pio);", "", "seek_finds_stores"),
 ]
 

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "client/array/merge.h"
+#include "client/dfs/data/held.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/delay.h"
 #include "posix/fuse/ops/ops.h"
@@ -34,23 +35,6 @@ struct write_request {
 };
 
 /* --- what all kinds share --- */
-
-static int
-write_now(struct handle *h, const char *data, size_t size, off_t *off,
-	  const struct append_part *append)
-{
-	dfs_t *dfs = h->node->vol->dfs;
-	daos_off_t at = *off;
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc;
-
-	d_iov_set(&iov, (void *)data, size);
-	rc = append != NULL ? append_once(h, &sgl, append->hold, &at)
-			    : dfs_write(dfs, h->obj, &sgl, at, NULL);
-	*off = (off_t)at;
-	return rc;
-}
 
 /* The kernel does not know that fcntl() and mmap() should have failed. */
 static int
@@ -129,46 +113,26 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 	return rc;
 }
 
-int
-mapping_write(struct handle *h, char *data, size_t len, off_t off)
-{
-	struct page_io pio = {.kind = PAGE_IO_DIRECT, .data = data, .off = off};
-	struct node *n = h->node;
-	struct admission a = {0};
-	int rc = writeback_cut(h, off, &len);
-
-	if (rc != 0 || len == 0)
-		return rc;
-	pio.size = len;
-	rc = page_io_begin(n, &pio);
-	bypass_page_io(n, false);
-	for (rc = rc ?: pages_admit(n, &a); rc == 0; rc = 0) {
-		if (!dfs_delay_write(n->obj, data, len, &off, false, &rc))
-			rc = write_now(h, data, len, &off, NULL);
-		if (rc == 0 || !pages_readmit(n, &a))
-			break;
-	}
-	dc_session_bind(request_admission()->session);
-	node_changed(n);
-	rc = page_io_end(n, &pio, off, rc);
-	page_io_answered(n, &pio);
-	return rc;
-}
+/* The form of writeback_store(). */
+typedef int range_store_t(struct handle *h, const char *data, size_t size, size_t len, off_t off,
+			  struct dfs_size_mark mark);
 
 /* A truncation after the cut refuses the update, and so does one that is still in progress. */
 static int
-writeback_cut_and_store(struct handle *h, const char *data, size_t size, off_t off)
+cut_and_store(struct handle *h, const char *data, size_t size, off_t off, range_store_t *store,
+	      size_t *ret_len)
 {
 	enum { PAUSE_MAX_MS = 64 };
 
 	for (uint64_t ms = 0;; ms = MIN(2 * ms + 1, PAUSE_MAX_MS)) {
 		const struct dfs_size_mark mark = {.epoch = MAX(dc_epoch_seen(), 1),
 						   .is_small = obj_has_flag(h->obj, E_SMALL)};
-		size_t len = size;
-		int rc = writeback_cut(h, off, &len);
+		int rc;
 
-		if (rc == 0 && len > 0)
-			rc = writeback_store(h, data, size, len, off, mark);
+		*ret_len = size;
+		rc = writeback_cut(h, off, ret_len);
+		if (rc == 0 && *ret_len > 0)
+			rc = store(h, data, size, *ret_len, off, mark);
 		if (rc != ENODATA)
 			return rc;
 		if (ms > 0 && job_wait(&ms, ms * MS_NS) != 0)
@@ -184,7 +148,7 @@ writeback_run(struct handle *h, const char *data, size_t size, off_t off)
 	if (rc != 0)
 		return rc;
 	do
-		rc = writeback_cut_and_store(h, data, size, off);
+		rc = cut_and_store(h, data, size, off, writeback_store, &(size_t){0});
 	while (rc != 0 && pages_readmit(h->node, request_admission()));
 	told_note_seen(h->node, false);
 	return rc;
@@ -212,6 +176,51 @@ serve_writeback(struct write_request *w)
 		writeback_tell_begin(n, &tell, (struct deleg_range){w->off, w->off + w->size});
 	answer(w, rc);
 	writeback_tell_end(n, &tell);
+}
+
+/* --- a read into a mapping --- */
+
+static int
+all_bytes_store(struct handle *h, const char *data, size_t size, size_t len, off_t off,
+		struct dfs_size_mark mark)
+{
+	const struct dfs_parts inside = {
+	    .since = mark.epoch, .end = off + len, .is_small = mark.is_small, .is_writeback = true};
+	d_iov_t iov = {.iov_buf = (void *)data, .iov_buf_len = len, .iov_len = len};
+	int rc = 0;
+
+	if (!dfs_delay_write(h->node->obj, data, len, &(off_t){off}, false, &rc))
+		rc = dfs_write_part(h->obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, off, &inside);
+	return rc == EAGAIN ? ENODATA : rc;
+}
+
+int
+mapping_write(struct handle *h, char *data, size_t len, off_t off)
+{
+	struct page_io pio = {.kind = PAGE_IO_DIRECT, .data = data, .off = off};
+	struct node *n = h->node;
+	struct admission a = {0};
+	int rc = writeback_cut(h, off, &len);
+
+	if (rc != 0 || len == 0)
+		return rc;
+	pio.size = len;
+	rc = page_io_begin(n, &pio);
+	bypass_page_io(n, false);
+	for (rc = rc ?: pages_admit(n, &a); rc == 0; rc = 0) {
+		rc = cut_and_store(h, data, pio.size, off, all_bytes_store, &len);
+		if (rc == 0 || !pages_readmit(n, &a))
+			break;
+	}
+	dc_session_bind(request_admission()->session);
+	node_changed(n);
+	node_lock(n);
+	pio.size = len ?: pio.size;
+	node_unlock(n);
+	/* A success without bytes would count as a write that ends at off. */
+	rc = page_io_end(n, &pio, off, rc == 0 && len == 0 ? ENODATA : rc);
+	page_io_answered(n, &pio);
+	return rc == ENODATA ? 0 : rc;
 }
 
 /* --- the steps of a system call's request --- */
@@ -318,6 +327,18 @@ serve_plain(struct write_request *w)
 	call_end(w, rc);
 }
 
+static int
+append_store(struct write_request *w, const struct append_part *appended)
+{
+	d_iov_t iov = {.iov_buf = (void *)w->data, .iov_buf_len = w->size, .iov_len = w->size};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_off_t at = w->at;
+	const int rc = append_once(w->handle, &sgl, appended->hold, &at);
+
+	w->at = (off_t)at;
+	return rc;
+}
+
 static void
 serve_append(struct write_request *w, struct append_part *appended)
 {
@@ -330,7 +351,7 @@ serve_append(struct write_request *w, struct append_part *appended)
 		split_call_end(h->node, true);
 	rc = call_io_begin(w, rc);
 	if (call_must_store(w, true, &rc))
-		rc = write_now(h, w->data, w->size, &w->at, appended);
+		rc = append_store(w, appended);
 	rc = append_part_end(h, appended, w->at, rc);
 	call_end(w, call_io_end(w, rc));
 }

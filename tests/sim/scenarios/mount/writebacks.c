@@ -410,6 +410,38 @@ writeback_undoes_no_truncation(const struct kernel_conf *conf)
 	}
 }
 
+static void
+pread_run(void *arg)
+{
+	struct io *io = arg;
+
+	io->result = sys_pread(io->file, (void *)io->data, io->len, io->off);
+}
+
+/* The truncation begins at this time after a read into the last page, which may be negative. */
+static void
+read_into_mapping_undoes_no_truncation(const struct kernel_conf *conf)
+{
+	struct io read = {.file = sys_open(O_RDONLY | O_DIRECT), .len = 50}, cut = {.off = 1000};
+	struct file *f = mapped(O_RDWR);
+
+	for (int64_t delay_us = -1000; delay_us < 1000; delay_us += 100) {
+		struct task *first, *second;
+
+		other_write(1000, filled, ARRAY_BYTES - 1000);
+		CHECK(sys_fstat_size(f) == ARRAY_BYTES);
+		read.data = mapped_pin(f, ARRAY_BYTES / PAGE);
+		first = delay_us < 0 ? task_start(other_truncate_run, &cut)
+				     : task_start(pread_run, &read);
+		task_sleep(llabs(delay_us) * 1000 + 1);
+		second = delay_us < 0 ? task_start(pread_run, &read)
+				      : task_start(other_truncate_run, &cut);
+		task_join(first);
+		task_join(second);
+		CHECK(read.result == (ssize_t)read.len && other_size() == cut.off);
+	}
+}
+
 /* --- small files --- */
 
 enum { SMALL_PAGE_NR = 8 };
@@ -484,6 +516,7 @@ const struct scene writeback_scenes[] = {
     SMALL_SCENE(grown_small_file_keeps_store),
     SCENE(growing_page_keeps_store),
     SCENE(writeback_undoes_no_truncation),
+    SCENE(read_into_mapping_undoes_no_truncation, .fits = traces_callers),
     SMALL_SCENE(writeback_undoes_no_small_truncation),
     SMALL_SCENE(later_write_beats_store_in_small_file),
     {},
