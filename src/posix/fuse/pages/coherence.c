@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/dfs/mount/resume.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/rights.h"
@@ -523,6 +524,16 @@ check_job(void *arg)
 		node_close(n);
 	}
 	node_forget(n, 1);
+}
+
+void
+mapping_resume(struct node *n)
+{
+	if (n->opened == NULL || node_open(n) != 0)
+		return;
+	if (n->opened->mapper_nr > 0 && dfs_obj_load(n->obj) == 0 && !check_is_put_off(n))
+		check(n, false);
+	node_close(n);
 }
 
 void

@@ -276,6 +276,8 @@ resumed_refresh(void *arg)
 	struct dfuse *d = arg;
 
 	handles_visit(d, resumed_add, &set);
+	for (size_t i = 0; i < set.nr && !serve_ending(d) && d->leaving == LEAVING_NOT; i++)
+		mapping_resume(set.v[i]);
 	while (set.next < set.nr) {
 		uint64_t asked_ns = dfuse_now_ns();
 		struct node *n = set.v[set.next++];

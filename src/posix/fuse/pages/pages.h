@@ -415,6 +415,9 @@ void mapping_note_change(struct node *n);
 uint64_t mapping_changed_ns(const struct node *n);
 /* Call before each attempt of a load. */
 void mapping_cover(struct node *n, struct page_io *load);
+/* In a successor: if the file may have dirty pages, watch it and store them. Until then they would
+ * overwrite the later writes of other nodes. */
+void mapping_resume(struct node *n);
 /* Call before the answer to an open, whose handle can use the pages of earlier ones. */
 void mapping_open(struct node *n);
 void mapping_written_locked(struct node *n, off_t off, size_t len);
