@@ -751,8 +751,13 @@ inode_open(struct file *f)
 		return (int)rc;
 	f->fh = out.fh;
 	f->open_flags = out.open_flags;
-	if ((out.open_flags & FOPEN_KEEP_CACHE) == 0)
+	if ((f->flags & O_TRUNC) != 0) { /* fuse_truncate_update_attr() */
+		inode.size = 0;
+		size_extend(0);
+		pages_truncate(0);
+	} else if ((out.open_flags & FOPEN_KEEP_CACHE) == 0) {
 		pages_invalidate_range(0, FILE_PAGE_NR);
+	}
 	return 0;
 }
 
@@ -940,6 +945,24 @@ sys_rename(const char *from, const char *to)
 	syscall_enter(0, NULL, 0, 0);
 	return (int)syscall_leave(
 	    request_call(FUSE_RENAME, FUSE_ROOT_ID, &in, sizeof(in), names, len + 1, NULL, 0));
+}
+
+/* fuse_link(). It gives fuse_iget() no version. */
+int
+sys_link(const char *name)
+{
+	const struct fuse_link_in in = {.oldnodeid = kernel.node_id};
+	struct fuse_entry_out out;
+	ssize_t rc;
+
+	syscall_enter(SYS_linkat, NULL, 0, 0);
+	lock(&inode.is_locked);
+	rc = request_call(FUSE_LINK, FUSE_ROOT_ID, &in, sizeof(in), name, strlen(name) + 1, &out,
+			  sizeof(out));
+	if (rc >= 0)
+		attrs_change(&out.attr, out.attr_valid, out.attr_valid_nsec, UINT64_MAX);
+	unlock(&inode.is_locked);
+	return (int)syscall_leave(MIN(rc, 0));
 }
 
 int

@@ -82,6 +82,7 @@ int sys_flock(struct file *f, int operation);
 /* The same on the file "lock", which has no pages. */
 int sys_flock_elsewhere(int operation);
 int sys_rename(const char *from, const char *to);
+int sys_link(const char *name);
 /* Look the name up again, as a walk of the path does. */
 int sys_lookup(const char *name);
 void sys_mmap(struct file *f);

@@ -367,6 +367,25 @@ small_writeback_holds_up_no_recall(const struct kernel_conf *conf)
 	CHECK(sys_msync(f) == 0 && other_byte(10) == 's' && other_byte(20) == 'w');
 }
 
+/* The peer follows the writeback's recall only after its own write, whose recall finds the page
+ * being written. */
+static void
+small_writebacks_wait_for_no_lease(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *syncer;
+	uint64_t began_ns;
+
+	CHECK(mapped_store(f, 10, 's') == 0);
+	peer_map();
+	syncer = stalled_start(msync_run, f);
+	began_ns = kernel_now_ns();
+	peer_write_untold(20, "p", 1);
+	CHECK(kernel_now_ns() < began_ns + 300 * MS);
+	stalled_finish(syncer);
+	CHECK(mapped_load(f, 20) == 'p' && other_byte(10) == 's' && other_byte(20) == 'p');
+}
+
 static void
 stopped_thread_holds_up_no_recall(const struct kernel_conf *conf)
 {
@@ -482,6 +501,7 @@ const struct scene mapping_scenes[] = {
     SCENE(telling_write_holds_up_no_load),
     SCENE(locked_page_counts_as_dropped),
     SMALL_SCENE(small_writeback_holds_up_no_recall),
+    SMALL_SCENE(small_writebacks_wait_for_no_lease),
     SCENE(stopped_thread_holds_up_no_recall),
     SCENE(writeback_tells_after_answer),
     SCENE(taken_page_gets_used_first),

@@ -43,14 +43,6 @@ page_read_run(void *arg)
 	CHECK(io->result == -EINTR || (io->result >= 0 && memchr(page, 0, io->result) == NULL));
 }
 
-static void
-seek_run(void *arg)
-{
-	struct io *io = arg;
-
-	io->result = sys_lseek(io->file, 0, SEEK_END);
-}
-
 /* --- answers with attributes --- */
 
 static void
@@ -115,17 +107,11 @@ overtaken_seek_fails(const struct kernel_conf *conf)
 
 	other_truncate(WHOLE_PAGES);
 	asker = task_start_held(fstat_run, seek.file, AT_ANSWER);
-	seeker = task_start(seek_run, &seek);
+	seeker = task_start(seek_end_run, &seek);
 	task_sleep(10 * MS);
 	other_write(0, "o", 1);
 	task_finish(asker, seeker);
 	CHECK(seek.result == -EINTR || seek.result == WHOLE_PAGES);
-}
-
-static void
-lock_run(void *f)
-{
-	CHECK(sys_flock(f, LOCK_EX) == 0);
 }
 
 static void

@@ -182,6 +182,36 @@ later_answer_waits(const struct kernel_conf *conf)
 	CHECK(task_ends_within(second, 200 * MS) && kernel_size() == CUT);
 }
 
+/* The write stops waiting, and makes the kernel ignore the thread's answer. */
+static void
+overtaken_thread_tries_again(const struct kernel_conf *conf)
+{
+	struct io write = {sys_open(O_WRONLY), 0, "w", 1};
+	struct file *f = mapped(O_RDONLY);
+	struct task *locker, *lowerer;
+
+	other_truncate(CUT);
+	lowerer = trap_spring(AT_ANSWER, lock_run, f, &locker);
+	CHECK(task_ends_within(task_start(pwrite_run, &write), 7000 * MS));
+	task_finish(lowerer, locker);
+	CHECK(kernel_size() == CUT);
+}
+
+/* The drop of the last page makes the kernel ignore the answer to the seek. */
+static void
+seek_fails_after_thread_gives_up(const struct kernel_conf *conf)
+{
+	struct io seek = {mapped(O_RDONLY)};
+	struct task *seeker, *lowerer;
+
+	CHECK(mapped_load(seek.file, 0) == FILL);
+	other_truncate(CUT);
+	lowerer = trap_spring(AT_ANSWER, seek_end_run, &seek, &seeker);
+	CHECK(task_ends_within(seeker, 20000 * MS));
+	task_release(lowerer);
+	CHECK(seek.result == -EINTR || seek.result == CUT);
+}
+
 /* The thread has yet to clear the cache beyond the smaller size. All timed waits for it expire. */
 static void
 raise_waits_for_runnable_thread(const struct kernel_conf *conf)
@@ -357,6 +387,48 @@ truncation_waits_for_raise(const struct kernel_conf *conf)
 	size_stays(CUT);
 }
 
+/* The call would take back the size that the raise gives the kernel. */
+static void
+setter_race(struct file *f, void (*call)(void *arg), off_t size)
+{
+	struct io write = {NULL, size, filled, 2 * PAGE};
+	struct task *caller, *writer;
+
+	other_begin_writing();
+	task_sleep(200 * MS);
+	CHECK(mapped_load(f, 0) == FILL);
+	caller = task_start_held(call, NULL, AT_ANSWER);
+	writer = task_start(other_write_run, &write);
+	task_sleep(30 * MS);
+	task_finish(caller, caller);
+	task_join(writer);
+	size_stays(size + 2 * PAGE);
+}
+
+static void
+link_run(void *unused)
+{
+	CHECK(sys_link("g") == 0);
+}
+
+static void
+raise_waits_for_link(const struct kernel_conf *conf)
+{
+	setter_race(mapped(O_RDONLY), link_run, ARRAY_BYTES);
+}
+
+static void
+emptying_open_run(void *unused)
+{
+	sys_open(O_WRONLY | O_TRUNC);
+}
+
+static void
+raise_waits_for_emptying_open(const struct kernel_conf *conf)
+{
+	setter_race(mapped(O_RDONLY), emptying_open_run, 0);
+}
+
 /* --- the bytes that a write beyond the size clears --- */
 
 /* The writer has read the old size. It has cleared what the other node has written since, and has
@@ -443,6 +515,8 @@ const struct scene shrinking_scenes[] = {
     SCENE(pipe_keeps_its_bytes, .fits = reaches_its_mount),
     SCENE(earlier_answer_is_ignored, .fits = reaches_its_mount),
     SCENE(later_answer_waits, .fits = reaches_its_mount),
+    SCENE(overtaken_thread_tries_again, .fits = sees_callers),
+    SCENE(seek_fails_after_thread_gives_up, .fits = sees_callers),
     SCENE(raise_waits_for_runnable_thread, .fits = reaches_its_mount),
     SCENE(load_waits_for_write, .fits = reaches_its_mount),
     SCENE(load_waits_for_raise, .fits = reaches_its_mount),
@@ -452,6 +526,8 @@ const struct scene shrinking_scenes[] = {
     SCENE(cleared_write_is_not_stored, .fits = caches_writes),
     SCENE(raise_waits_for_truncation),
     SCENE(truncation_waits_for_raise),
+    SCENE(raise_waits_for_link),
+    SCENE(raise_waits_for_emptying_open),
     SCENE(read_finds_no_cleared_hole, .fits = caches_writes),
     SCENE(lock_leaves_no_cleared_hole, .fits = caches_writes),
     SCENE(read_waits_for_writer, .fits = reaches_its_mount),

@@ -146,6 +146,12 @@ msync_run(void *f)
 }
 
 void
+lock_run(void *f)
+{
+	CHECK(sys_flock(f, LOCK_EX) == 0);
+}
+
+void
 close_run(void *f)
 {
 	CHECK(sys_close(f) == 0);
@@ -180,6 +186,14 @@ ftruncate_run(void *arg)
 	struct io *io = arg;
 
 	io->result = sys_ftruncate(io->file, io->off);
+}
+
+void
+seek_end_run(void *arg)
+{
+	struct io *io = arg;
+
+	io->result = sys_lseek(io->file, 0, SEEK_END);
 }
 
 void

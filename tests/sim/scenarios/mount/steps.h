@@ -44,9 +44,10 @@ struct task *trap_spring(enum point point, void (*fn)(void *arg), void *arg,
 /* Wait for the thread of own_task_trap(). */
 struct task *own_task_await(void);
 
-/* Functions for task_start(). The first three take a file. */
+/* Functions for task_start(). The first four take a file. */
 void fstat_run(void *f);
 void msync_run(void *f);
+void lock_run(void *f);
 void close_run(void *f);
 /* Look the array's name up. */
 void lookup_run(void *unused);
@@ -65,6 +66,7 @@ struct io {
 void pwrite_run(void *io);
 void write_run(void *io);
 void ftruncate_run(void *io);
+void seek_end_run(void *io);
 void mapped_load_run(void *io);
 void other_write_run(void *io);
 void other_append_run(void *io);

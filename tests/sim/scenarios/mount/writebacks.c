@@ -286,6 +286,40 @@ writeback_fails_without_original(const struct kernel_conf *conf)
 	CHECK(sys_msync(f) == -EIO && other_byte(2000) == 'p');
 }
 
+static void
+odd_bytes_write_run(void *ends)
+{
+	for (off_t off = 1; !*(bool *)ends; off += 2) {
+		peer_write_untold(off, "p", 1);
+		CHECK(off < PAGE - 1);
+	}
+}
+
+/* The peer's writes refuse the merged updates. It writes each byte once, so all must remain. */
+static void
+scattered_stores_pass_steady_writer(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	char page[PAGE];
+	bool ends = false;
+	struct task *writer;
+	off_t off = 1;
+
+	for (off_t even = 0; even < PAGE; even += 2)
+		CHECK(mapped_store(f, even, 's') == 0);
+	peer_write_untold(PAGE, "p", 1);
+	writer = task_start(odd_bytes_write_run, &ends);
+	CHECK(sys_msync(f) == 0);
+	ends = true;
+	task_join(writer);
+	CHECK(other_read(0, page, PAGE) == PAGE && page[off] == 'p');
+	for (off_t even = 0; even < PAGE; even += 2)
+		CHECK(page[even] == 's');
+	while (page[off] == 'p')
+		off += 2;
+	CHECK(memchr(page + off, 'p', PAGE - off) == NULL);
+}
+
 /* The program may have stored FILL in the second byte. */
 static void
 ambiguous_writeback_fails(const struct kernel_conf *conf)
@@ -311,6 +345,41 @@ page_that_lacks_write_is_not_whole(const struct kernel_conf *conf)
 	CHECK(mapped_store(write.file, 30, 's') == 0);
 	task_finish(writer, writer);
 	CHECK(sys_msync(write.file) == 0 && other_byte(10) == 'w' && other_byte(30) == 's');
+}
+
+static bool
+maps_direct_files(const struct kernel_conf *conf)
+{
+	return conf->release == LINUX_NEWEST;
+}
+
+static void
+mmap_run(void *f)
+{
+	sys_mmap(f);
+}
+
+/* The second drop writes back a page that lacks the write, at some time before that arrives. */
+static void
+write_follows_writeback_of_reloaded_page(const struct kernel_conf *conf)
+{
+	struct io write = {mapped(O_RDWR), 10, "w", 1};
+	struct file *direct = sys_open(O_RDWR | O_APPEND);
+
+	for (uint64_t delay_us = 0; delay_us < 600; delay_us += 20) {
+		struct task *writer, *syncer;
+
+		CHECK(mapped_load(write.file, 10) > 0 && sys_pwrite(write.file, "v", 1, 10) == 1);
+		writer = task_start_held(pwrite_run, &write, AT_WRITE_COPIED);
+		sys_mmap(direct);
+		CHECK(mapped_store(write.file, 30, 's') == 0);
+		syncer = task_start(mmap_run, direct);
+		task_sleep(delay_us * 1000 + 1);
+		task_finish(writer, writer);
+		task_join(syncer);
+		CHECK(other_byte(10) == 'w' && other_byte(30) == 's');
+		CHECK(sys_pwrite(write.file, filled, 1, 30) == 1);
+	}
 }
 
 static void
@@ -508,8 +577,10 @@ const struct scene writeback_scenes[] = {
     SCENE(copy_keeps_interleaved_changes),
     SCENE(original_is_found_without_copy),
     SCENE(writeback_fails_without_original),
+    SCENE(scattered_stores_pass_steady_writer),
     SCENE(ambiguous_writeback_fails),
     SCENE(page_that_lacks_write_is_not_whole),
+    SCENE(write_follows_writeback_of_reloaded_page, .fits = maps_direct_files),
     SCENE(store_follows_direct_read),
     SCENE(read_into_mapping_is_stored, .fits = traces_callers),
     SCENE(grown_page_keeps_store),
