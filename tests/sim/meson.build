@@ -283,7 +283,9 @@ sim_dfuse_args = ['-O0', '-Ddaos_init=site_daos_init']
 foreach name : ['caller_in_group', 'inode_lookup', 'name_slot', 'node_close', 'node_get', 'node_open', 'state_create']
   sim_dfuse_args += '-D@0@=dfuse_@0@'.format(name)
 endforeach
-sim_dfuse_lib = static_library('sim_dfuse', dfuse_cold_files, dfuse_warm_files, 'scenarios/mount/inode.c', 'scenarios/mount/tasks.c',
+sim_dfuse_lib = static_library('sim_dfuse', dfuse_cold_files, dfuse_warm_files, 'scenarios/mount/tasks.c',
+  'scenarios/mount/linux/attrs.c', 'scenarios/mount/linux/cache.c', 'scenarios/mount/linux/faults.c',
+  'scenarios/mount/linux/file.c', 'scenarios/mount/linux/reads.c', 'scenarios/mount/linux/writes.c',
   'scenarios/mount/memory.c', '../../src/base/os/cgroup.c', objects: libduns.extract_all_objects(recursive: false),
   c_args: sim_dfuse_args, include_directories: inc, dependencies: [fuse3_dep, proto_headers_dep])
 test_sim_pages = executable('test_sim_pages', 'scenarios/mount/test_pages.c', 'scenarios/mount/site.c', 'scenarios/mount/steps.c',

@@ -79,7 +79,7 @@ struct request *request_send(uint32_t opcode, uint64_t node_id, const void *in, 
 ssize_t request_call(uint32_t opcode, uint64_t node_id, const void *in, size_t in_bytes,
 		     const void *data, size_t data_bytes, void *out, size_t out_bytes);
 
-/* --- inode.c --- */
+/* --- linux/ --- */
 
 int inode_lookup(const char *name);
 int inode_getattr(const struct file *f, uint64_t *ret_size);
