@@ -1,9 +1,9 @@
 """One planted bug for each rule of src/posix/fuse/pages/README.md, in its order. A row ends with the scene that finds it."""
 
-COHERENCE, EXCLUSIVE, LOWER, PAGES, SIZE, TELL, TOLD = (
-    f"../posix/fuse/pages/{name}.c" for name in ("coherence", "exclusive", "lower", "pages", "size", "tell", "told"))
-CHAIN, HOLE, LAPSE, SPLIT, WRITEBACK = (
-    f"../posix/fuse/pages/{name}.c" for name in ("write_chain", "eof_hole", "lapse", "split_call", "writeback"))
+COHERENCE, EXCLUSIVE, FAILED, PAGES, TELL, TOLD = (
+    f"../posix/fuse/pages/{name}.c" for name in ("coherence", "exclusive", "failed_write", "pages", "tell", "told"))
+CHAIN, LAPSE, SPLIT, WRITEBACK = (f"../posix/fuse/pages/{name}.c" for name in ("write_chain", "lapse", "split_call", "writeback"))
+HOLE, LOWER, SHORT, SIZE = (f"../posix/fuse/pages/size/{name}.c" for name in ("eof_hole", "lower", "short_load", "size"))
 ATTR, IO, LOCKS, WRITE = (f"../posix/fuse/ops/{name}.c" for name in ("ops_attr", "ops_io", "locks", "ops_write"))
 KERNEL_CACHE = "../posix/fuse/names/kernel_cache.c"
 
@@ -80,7 +80,7 @@ ROWS = [
     # When a file shrinks
     ("a lock leaves the old size", LOCKS, "size_lower(n, &state, true);", "", "lock_lowers_size"),
     ("a seek leaves the old size", ATTR, "is_lowered = size_lower(n, &state, h != NULL);", ";", "seek_finds_the_end"),
-    ("a short load leaves the old size", SIZE, "rc = size_lower_for_load_locked(n, load, end, asked_ns);", "", "load_waits_for_size"),
+    ("a short load leaves the old size", SHORT, "rc = size_lower_for_load_locked(n, load, end, asked_ns);", "", "load_waits_for_size"),
     ("a hidden caller's file is not reached by its alias", LOWER, "p->allowed = alias_stat(d, p, false);", "", "load_waits_for_size"),
     ("the size falls while the last page is in use", LOWER, "lowers = !end_may_be_in_use_locked(n, st.st_size);", "",
      "pipe_keeps_its_bytes"),
@@ -104,22 +104,22 @@ ROWS = [
     ("writes never wait for a load", LOWER, "if (i == PATIENT_NR)", "if (false)", "steady_writer_starves_no_load"),
     ("a notification overtakes the first answer", PAGES, "&& !cuts && is_left_to_answer_locked(n, state->size);", "&& false;",
      "first_answer_lowers_size"),
-    ("a read overtakes the first answer", SIZE, "dfuse_now_ns(); } return size_set_begin_locked(n);", "dfuse_now_ns(); } return NULL;",
+    ("a read overtakes the first answer", SIZE, "} return size_set_begin_locked(n); } /* What", "} return NULL; } /* What",
      "read_waits_for_first_answer"),
     ("a read trusts an answer beside another thread's", PAGES, "if (checks && n->paged && o->lock_session == 0 &&", "if (false &&",
      "overtaken_read_finds_no_old_page"),
     ("an answer lowers the size under the last page", PAGES, "cuts = purpose != FOR_SEEK &&", "cuts = false &&",
      "answer_leaves_pipe_its_bytes"),
-    ("no short load fails", SIZE, "if ((*unsure && !must_succeed) ||", "if (", "load_that_finds_truncation_fails"),
-    ("a short load trusts the kernel beside a write", SIZE, "(overtaken || is_being_written_locked(o)) &&", "overtaken &&",
+    ("no short load fails", SHORT, "if ((*unsure && !must_succeed) ||", "if (", "load_that_finds_truncation_fails"),
+    ("a short load trusts the kernel beside a write", SHORT, "(overtaken || is_being_written_locked(o)) &&", "overtaken &&",
      "load_beside_write_fails"),
-    ("a short load trusts the kernel beside a notification", SIZE, "overtaken = is_unchecked(h) &&", "overtaken = false &&",
+    ("a short load trusts the kernel beside a notification", SHORT, "overtaken = is_unchecked(h) &&", "overtaken = false &&",
      "load_beside_notification_fails"),
-    ("a short load gives the writer no time", SIZE, "rc = is_blind ? calls_await_locked(n) : 0;", "rc = 0;", "load_gives_writer_time"),
-    ("a read-ahead that fails for an exclusive page is no first attempt", SIZE, "refusal_note_locked(n->opened, load, false);", ";",
+    ("a short load gives the writer no time", SHORT, "rc = is_blind ? writers_await_locked(n) : 0;", "rc = 0;", "load_gives_writer_time"),
+    ("a read-ahead that fails for an exclusive page is no first attempt", SHORT, "refusal_note_locked(n->opened, load, false);", ";",
      "lock_holder_loads_exclusive_last_page"),
-    ("a short load trusts the kernel beside a truncation", SIZE, "*unsure |= h->node->is_truncating;", "", "load_beside_truncation_fails"),
-    ("an answer proves that the size has fallen", SIZE, "return MAX(n->size.most, sizing_of(n->opened)->unproven_size);",
+    ("a short load trusts the kernel beside a truncation", SHORT, "*unsure |= h->node->is_truncating;", "", "load_beside_truncation_fails"),
+    ("an answer proves that the size has fallen", SHORT, "return MAX(n->size.most, short_loads_of(n->opened)->unproven_size);",
      "return n->size.most;", "answer_proves_no_size"),
     ("an overtaken seek succeeds", ATTR, "rc = size_check_seek(h, &state);", ";", "overtaken_seek_fails"),
     ("a seek succeeds after the thread has given up", LOWER, "return visible && i <= ATTEMPT_NR;", "return true;",
@@ -175,7 +175,7 @@ ROWS = [
     ("a part of an append need not follow the last", SPLIT, "c->hold.end = at + part->size;", "c->hold.end = 0;",
      "overtaken_append_is_short"),
     ("a truncation holds no append lock", SPLIT, "bool holds = size > 0 &&", "bool holds = false &&", "truncation_keeps_appenders_off"),
-    ("a load beside a truncation is not repeated", SIZE, "rc == EBUSY && may_be_truncating_locked(o)", "false", "load_outlasts_truncation"),
+    ("a load beside a truncation is not repeated", SHORT, "rc == EBUSY && may_be_truncating_locked(o)", "false", "load_outlasts_truncation"),
     ("a passed mount keeps no append lock", SPLIT, "LINGER_MS = 1000,", "LINGER_MS = 1,", "appends_are_not_mixed"),
     ("a passed mount forgets an append after a second", SPLIT, "call_end_locked(n, !is_reached && c->kind == CALL_APPENDS);",
      "call_end_locked(n, false);", "overtaken_append_is_short"),
@@ -217,9 +217,9 @@ ROWS = [
      "load_waits_for_write"),
     ("a recall waits for a thread without a limit", KERNEL_CACHE, "k->sent_ns + APPLY_MS * MS_NS);", "UINT64_MAX);",
      "stopped_thread_holds_up_no_recall"),
-    ("a traced truncation after a failed write counts", HOLE, "in_ftruncate ? TRUNCATION_WANTED : grow_to(h, size, false, ret_state);",
+    ("a traced truncation after a failed write counts", FAILED, "in_ftruncate ? TRUNCATION_WANTED : grow_to(h, size, false, ret_state);",
      "TRUNCATION_WANTED;", "failed_write_removes_nothing"),
-    ("an untraced truncation after a failed write counts", HOLE, "h->direct ? was.query_nr > 0 :", "h->direct ? true :",
+    ("an untraced truncation after a failed write counts", FAILED, "h->direct ? was.query_nr > 0 :", "h->direct ? true :",
      "failed_write_removes_nothing"),
     ("a read into a dropped page is lost", IO, "rc = mapped_read_store(h, buf, got, off);", ";", "read_into_mapping_is_stored"),
     ("a read into a mapping undoes a truncation", WRITE, ".since = mark.epoch,", ".since = 0,", "read_into_mapping_undoes_no_truncation"),

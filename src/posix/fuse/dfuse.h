@@ -138,7 +138,7 @@ struct dfuse {
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
-	_Atomic int found_fds[THREAD_SLOT_NR];          /* see pages/lower.c */
+	_Atomic int found_fds[THREAD_SLOT_NR];          /* see pages/size/lower.c */
 	_Atomic uint32_t loss_nr;                       /* how often delayed changes were lost */
 	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due, checking;

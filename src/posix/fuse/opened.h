@@ -29,9 +29,9 @@ struct mechanism {
 
 extern struct mechanism ahead_mechanism, chains_mechanism, coherence_mechanism, eof_hole_mechanism,
     exclusive_mechanism, flush_mechanism, holes_mechanism, interest_mechanism, lower_mechanism,
-    page_io_mechanism, pages_mechanism, parts_mechanism, reloads_mechanism, size_mechanism,
-    sorted_names_mechanism, split_call_mechanism, tell_mechanism, told_mechanism, version_mechanism,
-    writeback_mechanism, zeroing_mechanism;
+    overtaking_mechanism, page_io_mechanism, pages_mechanism, parts_mechanism, reloads_mechanism,
+    short_load_mechanism, size_mechanism, sorted_names_mechanism, split_call_mechanism,
+    tell_mechanism, told_mechanism, version_mechanism, writeback_mechanism, zeroing_mechanism;
 
 static inline void *
 mechanism_state(const struct opened *o, const struct mechanism *mechanism)

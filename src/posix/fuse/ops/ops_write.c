@@ -190,7 +190,8 @@ all_bytes_store(struct handle *h, const char *data, size_t size, size_t len, off
 	int rc = 0;
 
 	if (!dfs_delay_write(h->node->obj, data, len, &(off_t){off}, false, &rc))
-		rc = dfs_write_part(h->obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, off, &inside);
+		rc = dfs_write_part(h->obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, off,
+				    &inside);
 	return rc == EAGAIN ? ENODATA : rc;
 }
 

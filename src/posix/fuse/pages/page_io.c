@@ -337,7 +337,7 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	if (pio->kind == PAGE_IO_CACHED)
 		reloads_forget_locked(o);
 	if (is_call) {
-		size_write_end_locked(o);
+		short_loads_disturb(o);
 		traffic->recent.wrote_ns = dfuse_now_ns();
 	}
 	pio->counted = is_call && o->cached_nr > 0;

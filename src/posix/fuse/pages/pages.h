@@ -60,7 +60,7 @@ int pages_extend(struct node *n, uint64_t size);
  * that has shrunk looks as if it had grown. */
 void pages_resume(struct dfuse *d);
 
-/* --- size.c --- */
+/* --- size/size.c --- */
 
 /* Announce a raise before the last page is dropped for it. A load that then finds the file shorter
  * makes size_raise() fail. */
@@ -71,9 +71,6 @@ bool has_grown_locked(const struct node *n, uint64_t end, uint64_t asked_ns);
 void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 /* Is a write() under way, or may the kernel still have to apply the answer to one? */
 bool is_being_written_locked(const struct opened *o);
-/* May the kernel still have to apply an answer with attributes that another thread has asked
- * for? */
-bool has_other_askers_locked(const struct opened *o);
 /* Has the kernel's size been too large, and has no write shown it right since? */
 bool has_shrunk_locked(const struct opened *o);
 /* Is a request within size_set_begin(), or within size_raise()? */
@@ -119,10 +116,9 @@ void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
 void size_set(struct node *n, uint64_t size);
 /* Record a write of len bytes that the kernel believes to be at off, and that went to `at`. */
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
-/* Call the first two before and after the request of a write(). The third announces the longer size
- * of an fallocate(). */
+/* Call the first before the request of a write(). The second announces the longer size of an
+ * fallocate(). */
 void size_write_begin_locked(struct opened *o);
-void size_write_end_locked(struct opened *o);
 void size_extension_begin_locked(struct node *n, uint64_t size);
 /* Prepare the answer to a write of a file that has shrunk. The lock is released meanwhile. Returns
  * the argument of size_set_end(), as the next one does. */
@@ -134,6 +130,12 @@ bool size_inherit_locked(struct node *n, uint64_t kernels_size, uint64_t size);
 /* Record the size that the kernel had at probed_ns or later. Returns whether it is at most the
  * newest known size of the file. */
 bool size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns);
+
+/* --- size/overtaking.c --- */
+
+/* May the kernel still have to apply an answer with attributes that another thread has asked
+ * for? */
+bool has_other_askers_locked(const struct opened *o);
 /* Enclose a notification about the pages of an open file. */
 void size_notification_begin(struct node *n);
 void size_notification_end(struct node *n);
@@ -150,6 +152,11 @@ bool is_overtaken_locked(const struct opened *o);
 /* Call before an answer with attributes that alone can lower the kernel's size. EINTR: a seek to
  * the end might get the old size. */
 int size_check_seek(struct handle *h, struct file_state *state);
+
+/* --- size/short_load.c --- */
+
+/* Record that the kernel may ignore the size of a load that it has sent, as after a write. */
+void short_loads_disturb(struct opened *o);
 /* Check a read of pages that began at asked_ns and has ended early. EAGAIN: repeat it. EINTR: fail
  * it. */
 int size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns);
@@ -180,7 +187,7 @@ void write_event_note(const struct node *n, enum write_event event);
  * without a truncation. After EINTR, the kernel needs *ret_state if its asked_ns is set. */
 int truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state);
 
-/* --- zeroing.c --- */
+/* --- size/zeroing.c --- */
 
 /* Watch for the kernel zeroing part of a page, because the running request is answered with a size
  * that may be less than the kernel's. */
@@ -203,7 +210,7 @@ bool may_be_reloaded_locked(const struct opened *o, const struct page_io *write)
 /* Call before the answer to each write through the cache. */
 void reloads_forget_locked(struct opened *o);
 
-/* --- lower.c --- */
+/* --- size/lower.c --- */
 
 /* Lower the kernel's size if the file has shrunk. Call before pages_refresh(). False: that
  * has failed, or dfuse cannot reach the file. */
@@ -245,7 +252,7 @@ bool alias_path(const struct dfuse *d, fuse_ino_t id, char path[PATH_MAX]);
 /* Answer a lookup in the top directory if it is for such a path. */
 bool alias_lookup(fuse_req_t req, const char *name);
 
-/* --- eof_hole.c --- */
+/* --- size/eof_hole.c --- */
 
 /* Record the bytes that a raise of the size adds, which a write through the cache may be about to
  * clear. */

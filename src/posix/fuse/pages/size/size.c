@@ -1,13 +1,11 @@
-/* The size that the kernel has of a file (struct kernel_size). README.md gives the reasons. */
+/* The size that the kernel has of a file (struct kernel_size). ../README.md has the reasons. */
 #include <sys/param.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/pages/size/size.h"
 #include "posix/fuse/serve/serve.h"
 
 /* A notification that raises the size, while it is under way. */
@@ -31,27 +29,6 @@ struct sizing {
 	pid_t setter;         /* the thread of the last one, and when it was answered */
 	uint64_t set_ns;
 	bool set_by_write;
-
-	pid_t asker; /* the thread that last got attributes; when it did, and when another did */
-	uint64_t asker_ns, other_asker_ns;
-	pid_t fresh_asker; /* no notification has come since this thread's last answer */
-
-	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
-	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
-	_Atomic uint64_t notified_ns; /* when a notification last did so */
-	uint64_t overtakes_ns;        /* it may have overtaken the requests that began until then */
-	/* The kernel keeps this size if a notification overtakes the answer that is to lower it, at
-	 * answered_ns. That time is UINT64_MAX if none has gone out, or one may have been
-	 * overtaken. */
-	uint64_t former_size, answered_ns;
-	/* The same for loads on a passed mount, until one of them has lowered it. A thread reads
-	 * the version of the attributes before it sends its request, so any answer may be ignored.
-	 */
-	uint64_t unproven_size;
-
-	/* Of the read that has last failed. A read within it is its second attempt. */
-	uint64_t refused_off, refused_end;
-	uint32_t short_nr; /* reads of pages that have ended early */
 };
 
 static void
@@ -90,27 +67,6 @@ set_locked(struct kernel_size *s, uint64_t size)
 	s->too_large = s->unchecked = false;
 }
 
-static bool
-may_keep_former_size_locked(const struct opened *o)
-{
-	struct sizing *z = sizing_of(o);
-
-	return z->answered_ns == UINT64_MAX ||
-	       request_began_ns() < z->answered_ns + APPLY_MS * MS_NS;
-}
-
-static void
-former_size_note_locked(struct node *n)
-{
-	struct opened *o = n->opened;
-	struct sizing *z = sizing_of(o);
-
-	z->former_size = MAX(may_keep_former_size_locked(o) ? z->former_size : 0, n->size.most);
-	z->answered_ns = UINT64_MAX;
-	if (n->vol->d->device == 0 && n->size.most != SIZE_UNKNOWN)
-		z->unproven_size = MAX(z->unproven_size, n->size.most);
-}
-
 void
 size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 {
@@ -127,6 +83,7 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 		sizing_of(n->opened)->shrunk = true;
 		lowering_note_shrunk_locked(n->opened, size);
 		former_size_note_locked(n);
+		unproven_size_note_locked(n);
 	}
 }
 
@@ -154,24 +111,16 @@ is_being_written_locked(const struct opened *o)
 	       request_began_ns() < recent_writes(o)->wrote_ns + APPLY_MS * MS_NS;
 }
 
-static uint64_t
-other_asker_ns_locked(const struct opened *o)
-{
-	struct sizing *z = sizing_of(o);
-
-	return z->asker > 0 && z->asker == request_tid() ? z->other_asker_ns : z->asker_ns;
-}
-
-bool
-has_other_askers_locked(const struct opened *o)
-{
-	return request_began_ns() < other_asker_ns_locked(o) + APPLY_MS * MS_NS;
-}
-
 bool
 has_shrunk_locked(const struct opened *o)
 {
 	return sizing_of(o)->shrunk;
+}
+
+void
+shrunk_note_locked(struct opened *o)
+{
+	sizing_of(o)->shrunk = true;
 }
 
 bool
@@ -454,6 +403,16 @@ size_set_begin(struct node *n)
 }
 
 void
+setter_note_locked(struct opened *o, bool is_write)
+{
+	struct sizing *z = sizing_of(o);
+
+	z->setter = request_tid();
+	z->set_by_write = is_write;
+	z->set_ns = dfuse_now_ns();
+}
+
+void
 size_set_end(struct node *n)
 {
 	struct sizing *z;
@@ -464,10 +423,9 @@ size_set_end(struct node *n)
 	z = sizing_of(n->opened);
 	INVARIANT(z->setter_nr > 0);
 	z->setter_nr--;
-	z->overtaken = true;
-	z->setter = request_tid();
-	z->set_by_write = ((const struct fuse_in_header *)request_body())[-1].opcode == FUSE_WRITE;
-	z->set_ns = dfuse_now_ns();
+	short_loads_disturb(n->opened);
+	setter_note_locked(n->opened, ((const struct fuse_in_header *)request_body())[-1].opcode ==
+					  FUSE_WRITE);
 	node_unlock(n);
 	job_wake(&z->setter_nr);
 	node_close(n);
@@ -484,11 +442,12 @@ size_set(struct node *n, uint64_t size)
 	least = MIN(n->size.least, size);
 	set_locked(&n->size, size);
 	n->size.least = least;
-	if (n->opened != NULL)
-		sizing_of(n->opened)->former_size = sizing_of(n->opened)->unproven_size = 0;
 	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
-	if (n->opened != NULL)
+	if (n->opened != NULL) {
+		former_size_forget_locked(n->opened);
+		unproven_size_forget_locked(n->opened);
 		exclusive_note_truncated_locked(n->opened);
+	}
 	node_unlock(n);
 }
 
@@ -521,11 +480,8 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 		if (asked_ns > s->shrunk_ns)
 			grown_locked(s, *size);
 	}
-	if (n->opened != NULL) {
-		sizing_of(n->opened)->other_asker_ns = other_asker_ns_locked(n->opened);
-		sizing_of(n->opened)->asker = request_tid();
-		sizing_of(n->opened)->asker_ns = dfuse_now_ns();
-	}
+	if (n->opened != NULL)
+		asker_note_locked(n->opened);
 	raising = n->opened != NULL && sizing_of(n->opened)->raise_nr > 0;
 	same = (uint64_t)*size == s->newest;
 	is_too_large = (uint64_t)*size < s->newest;
@@ -544,7 +500,7 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 		size_note_notified(n);
 	node_lock(n);
 	if (n->opened != NULL)
-		sizing_of(n->opened)->fresh_asker = request_tid();
+		asker_note_fresh_locked(n->opened);
 	node_unlock(n);
 	return same && !ignored;
 }
@@ -582,13 +538,13 @@ size_write_after_fall_locked(struct node *n, bool is_direct, uint64_t end)
 		setters_await_locked(n);
 	drops = n->paged && is_direct;
 	while (drops) {
-		uint32_t short_nr = z->short_nr;
+		uint32_t short_nr = short_load_nr_locked(o);
 		off_t least = (off_t)n->size.least;
 
 		node_unlock(n);
 		drops = pages_evict(n, least, 0) == 0;
 		node_lock(n);
-		drops &= short_nr != z->short_nr;
+		drops &= short_nr != short_load_nr_locked(o);
 	}
 	n->size.most = MAX(n->size.most, end);
 	lowering_note_grown_locked(o, end);
@@ -607,12 +563,6 @@ size_write_begin_locked(struct opened *o)
 }
 
 void
-size_write_end_locked(struct opened *o)
-{
-	sizing_of(o)->overtaken = true;
-}
-
-void
 size_extension_begin_locked(struct node *n, uint64_t size)
 {
 	sizing_of(n->opened)->set_ns = 0; /* as for a write */
@@ -625,7 +575,7 @@ size_leave_to_answer_locked(struct node *n, uint64_t size, bool is_alone)
 	n->size.newest = size;
 	if (is_alone) {
 		n->size.most = size;
-		sizing_of(n->opened)->answered_ns = dfuse_now_ns();
+		former_size_note_answer_locked(n->opened);
 	}
 	return size_set_begin_locked(n);
 }
@@ -655,7 +605,7 @@ size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns)
 	node_lock(n);
 	followed = kernels_size <= s->newest;
 	if (followed && s->shrunk_ns < probed_ns)
-		z->former_size = 0;
+		former_size_forget_locked(n->opened);
 	if (followed && s->shrunk_ns < probed_ns && z->raise_nr == 0 &&
 	    !is_being_written_locked(n->opened)) {
 		s->most = s->newest;
@@ -664,313 +614,4 @@ size_has_followed(struct node *n, uint64_t kernels_size, uint64_t probed_ns)
 	s->too_large = false;
 	node_unlock(n);
 	return followed;
-}
-
-/* --- what overtakes an answer --- */
-
-void
-size_note_overtaken(struct opened *o)
-{
-	struct sizing *z = sizing_of(o);
-
-	z->overtaken = true;
-	z->notified_ns = dfuse_now_ns();
-}
-
-void
-size_notification_begin(struct node *n)
-{
-	sizing_of(n->opened)->drop_nr++;
-}
-
-void
-size_notification_end(struct node *n)
-{
-	size_note_overtaken(n->opened);
-	size_note_notified(n);
-	sizing_of(n->opened)->drop_nr--;
-}
-
-bool
-is_notifying(const struct opened *o)
-{
-	return sizing_of(o)->drop_nr > 0;
-}
-
-bool
-may_have_dropped_since_locked(const struct opened *o, uint64_t ns)
-{
-	const struct sizing *z = sizing_of(o);
-
-	return z->drop_nr > 0 || z->notified_ns > ns || z->asker_ns + APPLY_MS * MS_NS > ns;
-}
-
-void
-size_note_notified(struct node *n)
-{
-	const bool may_be_unread = S_ISREG(n->mode) && n->opened != NULL &&
-				   (n->vol->d->device == 0 || n->size.truncated_s != 0) &&
-				   requests_are_arriving(n->vol->d);
-	const uint64_t now_ns = dfuse_now_ns();
-	struct opened *o;
-
-	node_lock(n);
-	o = n->opened;
-	if (o != NULL) {
-		sizing_of(o)->fresh_asker = 0;
-		sizing_of(o)->overtakes_ns = MAX(sizing_of(o)->overtakes_ns,
-						 now_ns + (may_be_unread ? APPLY_MS * MS_NS : 0));
-		if (sizing_of(o)->answered_ns != UINT64_MAX &&
-		    now_ns < sizing_of(o)->answered_ns + APPLY_MS * MS_NS)
-			sizing_of(o)->answered_ns = UINT64_MAX;
-	}
-	node_unlock(n);
-}
-
-bool
-is_overtaken_locked(const struct opened *o)
-{
-	struct sizing *z = sizing_of(o);
-
-	return z->drop_nr > 0 || (request_began_ns() <= z->overtakes_ns &&
-				  (z->fresh_asker <= 0 || z->fresh_asker != request_tid()));
-}
-
-/* A read sends the same request through a cached handle, and its loads have their own check. No
- * write disturbs a seek, which has the lock of the inode. */
-int
-size_check_seek(struct handle *h, struct file_state *state)
-{
-	struct node *n = h->node;
-	struct kernel_size *s = &n->size;
-	struct opened *o = n->opened;
-	struct sizing *z = sizing_of(o);
-	unsigned long args[SYSCALL_ARG_NR];
-	bool is_ignored;
-	long call;
-
-	node_lock(n);
-	if (!others_may_write(n->vol) || z->former_size <= state->size ||
-	    !may_keep_former_size_locked(o) || has_page_io_locked(o, PAGE_IO_CACHED)) {
-		node_unlock(n);
-		return 0;
-	}
-	is_ignored = is_overtaken_locked(o) || z->raise_nr > 0 || state->size != s->newest;
-	s->too_large |= is_ignored && s->most > s->newest;
-	if (!is_ignored && z->answered_ns == UINT64_MAX)
-		z->answered_ns = dfuse_now_ns();
-	if (!is_ignored && state->setting == NULL)
-		state->setting = size_set_begin_locked(n);
-	node_unlock(n);
-	if (!is_ignored || h->direct)
-		return is_ignored ? EINTR : 0;
-	call = caller_syscall_settled(caller_id(n->vol->d, request_tid()), args);
-	return call < 0 || call == SYS_lseek ? EINTR : 0;
-}
-
-/* --- short reads --- */
-
-/* The lowest pages count, because the reader waits for those. Their second attempt may be on its
- * way, and a notification for higher pages then overtakes it. */
-static void
-refusal_note_locked(struct opened *o, const struct page_io *load, bool notifies)
-{
-	struct sizing *z = sizing_of(o);
-	const bool counts =
-	    z->overtaken || (uint64_t)load->off <= z->refused_off || z->refused_end == 0;
-
-	if (counts) {
-		z->refused_off = load->off;
-		z->refused_end = load->off + load->size;
-	}
-	z->overtaken = notifies && !counts;
-	z->setter = request_tid();
-	z->set_by_write = false;
-	z->set_ns = dfuse_now_ns();
-}
-
-static bool
-is_undisturbed_locked(const struct opened *o, const struct page_io *load)
-{
-	struct sizing *z = sizing_of(o);
-
-	return !z->overtaken && z->drop_nr == 0 && !has_page_io_locked(o, PAGE_IO_CACHED) &&
-	       (uint64_t)load->off >= z->refused_off && (uint64_t)load->off < z->refused_end;
-}
-
-/* Does dfuse lower the size neither before this handle's reads nor at its open? */
-static bool
-is_unchecked(const struct handle *h)
-{
-	return h->direct || h->node->vol->d->device == 0;
-}
-
-/* May a notification, or an answer with a larger size, have come since the kernel sent this load?
- */
-static bool
-may_be_overtaken_locked(const struct handle *h)
-{
-	const struct node *n = h->node;
-	const uint64_t last_ns = MAX(n->size.shrunk_ns, sizing_of(n->opened)->notified_ns);
-
-	return sizing_of(n->opened)->drop_nr > 0 ||
-	       (last_ns > h->ready_ns && request_began_ns() < last_ns + APPLY_MS * MS_NS);
-}
-
-/* The reader of a single page lowers the size itself, whenever it runs. A mapping has no right to a
- * page beyond the end, so that load can fail for as long as the file is likely to grow again. */
-static bool
-is_cut_off_locked(const struct handle *h, const struct page_io *load, uint64_t end)
-{
-	const uint64_t shrunk_ns = h->node->size.shrunk_ns;
-
-	return is_unchecked(h) && load->size <= (size_t)getpagesize() &&
-	       end == (uint64_t)load->off && shrunk_ns > h->ready_ns &&
-	       dfuse_now_ns() < shrunk_ns + SECOND_NS;
-}
-
-/*
- * Without the caller's descriptor, the short read itself has to lower the size. Beside writes,
- * dfuse knows only for a second attempt what has happened since the kernel asked. A page fault must
- * not fail, and may have zeros beyond the end. But it looks like sendfile(), which must get
- * none, so it fails if both its attempts meet a truncation.
- */
-static int
-short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t end, bool found,
-			bool *unsure)
-{
-	struct opened *o = h->node->opened;
-	struct sizing *z = sizing_of(o);
-	const bool overtaken = is_unchecked(h) && may_be_overtaken_locked(h);
-	const bool must_succeed =
-	    (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize() && !overtaken;
-
-	*unsure |= (overtaken || is_being_written_locked(o)) && !is_undisturbed_locked(o, load);
-	*unsure |= h->node->is_truncating;
-	if ((*unsure && !must_succeed) || is_cut_off_locked(h, load, end)) {
-		refusal_note_locked(o, load, found);
-		/* The answer before the next read() gets another chance to lower the size. */
-		h->node->size.too_large |=
-		    !h->direct && is_unchecked(h) && end < h->node->size.most;
-		return EINTR;
-	}
-	if (!*unsure && z->drop_nr == 0) {
-		h->node->size.most = end;
-		z->unproven_size = 0;
-	}
-	return 0;
-}
-
-/* The data of a page that the kernel is about to cut must not reach a reader before the size. */
-void
-size_check_full_read(struct node *n, struct page_io *load)
-{
-	node_lock(n);
-	if (n->size.unchecked && n->size.most != SIZE_UNKNOWN &&
-	    load->off + load->size > n->size.newest) {
-		job_wake(page_ios(n->opened)); /* the load waits */
-		size_lower_for_load_locked(n, load, n->size.newest, dfuse_now_ns());
-	}
-	node_unlock(n);
-}
-
-/* The kernel takes no size during a truncation on this node, whose request may be yet to come. One
- * that has no lock, or has lost it, may be waiting for this load. */
-static bool
-may_be_truncating_locked(const struct opened *o)
-{
-	enum { PATIENCE_S = 10 };
-
-	return (truncation_holds_lock_locked(o) || o->cached_writer_nr == 0) &&
-	       dfuse_now_ns() < request_began_ns() + PATIENCE_S * SECOND_NS;
-}
-
-/* The kernel ignores a short read until a writer has applied its answer, between the parts of a
- * cached write, and from before it sends a truncation. The lock is released meanwhile. */
-static int
-calls_await_locked(struct node *n)
-{
-	const uint64_t wrote_ns = recent_writes(n->opened)->wrote_ns;
-	const pid_t writer = recent_writes(n->opened)->writer;
-	int rc;
-
-	node_unlock(n);
-	rc = answer_await(n->vol->d, writer, wrote_ns);
-	writebacks_await(n->vol->d);
-	node_lock(n);
-	return rc;
-}
-
-static uint64_t
-largest_size_locked(const struct node *n)
-{
-	return MAX(n->size.most, sizing_of(n->opened)->unproven_size);
-}
-
-void
-size_note_refused(const struct handle *h, const struct page_io *load)
-{
-	struct node *n = h->node;
-
-	node_lock(n);
-	if (is_unchecked(h) && n->size.most != SIZE_UNKNOWN &&
-	    n->size.newest < MIN(largest_size_locked(n), load->off + load->size))
-		refusal_note_locked(n->opened, load, false);
-	node_unlock(n);
-}
-
-int
-size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns)
-{
-	bool found = false, unsure = false, too_large;
-	struct node *n = h->node;
-	struct kernel_size *s = &n->size;
-	struct opened *o = n->opened;
-	struct sizing *z = sizing_of(o);
-	uint64_t wrote_ns;
-	bool is_blind;
-	int rc;
-
-	job_wake(page_ios(o)); /* the load may wait */
-	node_lock(n);
-	wrote_ns = recent_writes(o)->wrote_ns;
-	is_blind = n->vol->d->device == 0 && end < largest_size_locked(n);
-	rc = is_blind ? calls_await_locked(n) : 0;
-	/* A setter may be waiting for a raise, and that for this page. */
-	if (rc == 0 && z->raise_nr == 0)
-		rc = setters_await_locked(n);
-	if (rc == 0 && has_grown_locked(n, end, asked_ns))
-		rc = EAGAIN;
-	if (rc == 0) {
-		found = end < s->newest;
-		size_found_locked(n, end, asked_ns);
-	}
-	if (rc == 0 && (end < largest_size_locked(n) || s->unchecked)) {
-		rc = size_lower_for_load_locked(n, load, end, asked_ns);
-		too_large = s->most != SIZE_UNKNOWN ? end < largest_size_locked(n) : found;
-		if (rc == EBUSY && may_be_truncating_locked(o))
-			rc = EAGAIN;
-		unsure = rc == EBUSY || (rc == ENOENT && found);
-		if (rc == EBUSY || (rc == ENOENT && too_large))
-			rc = short_read_check_locked(h, load, end, found, &unsure);
-		else if (rc == ENOENT)
-			rc = 0;
-		if (rc == 0 && too_large) {
-			z->shrunk = true;
-			if (end > s->newest) /* it overtakes the loads of lower pages */
-				z->notified_ns = dfuse_now_ns();
-			load->setting = size_set_begin_locked(n);
-		}
-	}
-	z->overtaken |= is_blind && (wrote_ns != recent_writes(o)->wrote_ns ||
-				     recent_writes(o)->unanswered_nr > 0);
-	z->short_nr += rc == 0;
-	node_unlock(n);
-	if (rc == 0 && unsure)
-		pages_distrust(n);
-	if (rc == EINTR && found) { /* so that no earlier answer disturbs the second attempt */
-		fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
-		size_note_notified(n);
-	}
-	return rc;
 }
