@@ -61,14 +61,21 @@ OPENS = [("open", "#file", "/file", "WRONLY"), ("open", "#end", "/file", "WRONLY
 
 
 def outcomes(top: str, size: int, calls: list[Call]) -> Iterator[tuple]:
-    """The two results and the tree, for each order."""
-    for order in (0, 1), (1, 0):
+    """The two results and the tree, for each order.
+
+    On every file system, Linux looks up the source of a link before it locks the directory. A rename to the same name can come between.
+    """
+    steps = [[*enumerate(calls)], [*enumerate(calls)][::-1]]
+    for (n, link), (m, rename) in [*steps]:
+        if link[0] == "link" and rename[0].startswith("rename") and link[1:] == rename[1:]:
+            steps.append([(n, ("open", "#source", link[1], "PATH")), (m, rename), (n, ("publish", "#source", link[2]))])
+    for order in steps:
         models = [Calls(top, in_model=True) for _ in calls]
         for call in preparation(size):
             models[0].make(*call)
         for model, call in itertools.product(models, OPENS):
             model.make(*call)
-        results = {n: models[n].make(*calls[n]) for n in order}
+        results = {n: models[n].make(*call) for n, call in order}
         for model in models:
             model.close_all()
         yield [results[0], results[1]], models[0].make("tree", "/")
