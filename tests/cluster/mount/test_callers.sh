@@ -9,6 +9,7 @@ full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_changes_nothing
+full_tests protected_links_are_renamed
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
 
@@ -120,6 +121,17 @@ held_directories_move_on() {
 		mount_end "$setting"
 	done
 	unmount "$work/other"
+}
+
+protected_links_are_renamed() { # Linux does nothing, and checks no permission
+	mkdir "$mnt/links"
+	touch "$mnt/links/"{a,other}
+	ln "$mnt/links/a" "$mnt/links/b"
+	chattr +i "$mnt/links"
+	for _ in 1 2 3; do python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$mnt"/links/{a,b}; done
+	fails_with 'not permitted' mv "$mnt"/links/{a,other}
+	[ "$mnt/links/a" -ef "$mnt/links/b" ]
+	chattr -i "$mnt/links"
 }
 
 mount_end() {

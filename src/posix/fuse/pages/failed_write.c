@@ -7,8 +7,9 @@
  *
  * The request is the same as that of ftruncate(). The caller's system call tells them apart, if
  * dfuse may trace it. Otherwise ftruncate() shows itself by asking for the file's capabilities
- * first. A truncation that is still in doubt never removes a byte. It fails with EINTR instead, and
- * dfuse corrects the kernel's size, so that a program can repeat it.
+ * first, unless a write through the cache has asked since the last attributes. A truncation that is
+ * still in doubt never removes a byte. It fails with EINTR instead, and dfuse corrects the kernel's
+ * size, so that a program can repeat it.
  */
 #include <fcntl.h>
 #include <sys/param.h>
@@ -99,6 +100,13 @@ grow_to(struct handle *h, uint64_t size, bool may_grow, struct file_state *state
 	return rc;
 }
 
+/* Without O_DIRECT, only the asynchronous writes of newer kernels are followed by a truncation. */
+static bool
+may_follow_failed_write(const struct handle *h)
+{
+	return h->has_o_direct || (h->direct && h->node->vol->d->async_direct);
+}
+
 int
 truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state)
 {
@@ -110,7 +118,7 @@ truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state)
 	if (in_ftruncate >= 0)
 		return in_ftruncate ? TRUNCATION_WANTED : grow_to(h, size, false, ret_state);
 	/* A write with O_DIRECT through a cached handle asks for the capabilities too. */
-	if (!is_kernels_size || (h->direct ? was.query_nr > 0 : !h->has_o_direct))
+	if (!is_kernels_size || !may_follow_failed_write(h) || (h->direct && was.query_nr > 0))
 		return TRUNCATION_WANTED;
 	return grow_to(h, size, !was.has_failed, ret_state);
 }

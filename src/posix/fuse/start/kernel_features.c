@@ -42,6 +42,17 @@ hidden_flags2(void)
 	       (strverscmp(version, "6.12") < 0 ? ALLOW_IDMAP : 0);
 }
 
+/* With FUSE_HANDLE_KILLPRIV_V2, ftruncate() asks for no capabilities after a write through the
+ * cache. If dfuse sees no caller, nothing else identifies it (pages/failed_write.c). A passed mount
+ * has such writes only if it cannot map direct files. */
+static bool
+needs_capability_queries(const struct dfuse *d)
+{
+	if (mountpoint_descriptor(d->conf.mountpoint) >= 0)
+		return !d->direct_maps;
+	return !d->sees_callers && d->async_direct;
+}
+
 void
 init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_out *out)
 {
@@ -54,11 +65,9 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	state_get()->resends = (flags2 & HAS_RESEND) != 0;
 	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
-	/* With this flag, ftruncate() asks for no capabilities after a write through the cache. On
-	 * a passed mount nothing else identifies it (pages/failed_write.c). */
-	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0 &&
-			(d->direct_maps || mountpoint_descriptor(d->conf.mountpoint) < 0);
-	d->async_direct = offer->minor >= 42;                            /* Linux 6.14 */
+	d->async_direct = offer->minor >= 42; /* Linux 6.14 */
+	d->kills_suid =
+	    (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0 && !needs_capability_queries(d);
 	d->waits_for_pages = offer->minor >= 44 && hidden_flags2() == 0; /* Linux 6.16 */
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
 	d->may_map_ids = (flags2 & ALLOW_IDMAP) != 0 && is_supervised() && d->sees_callers;

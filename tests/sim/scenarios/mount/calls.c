@@ -102,6 +102,22 @@ failed_write_removes_nothing(const struct kernel_conf *conf)
 	CHECK(sys_ftruncate(f, (off_t)kernel_size()) == 0 && other_size() == (off_t)kernel_size());
 }
 
+/* After the cached write, ftruncate() sends the same request as a failed asynchronous write. */
+static void
+truncation_follows_cached_write(const struct kernel_conf *conf)
+{
+	const bool is_in_doubt =
+	    conf->release == LINUX_NEWEST && (conf->sight == UNTRACED || conf->sight == HIDDEN);
+	struct file *cached = sys_open(O_RDWR), *direct = sys_open(O_WRONLY);
+
+	CHECK(sys_pwrite(cached, "w", 1, ARRAY_BYTES) == 1);
+	other_write(ARRAY_BYTES + 1, filled, 1000);
+	if (is_in_doubt)
+		CHECK(sys_ftruncate(direct, ARRAY_BYTES + 1) == -EINTR &&
+		      other_size() == ARRAY_BYTES + 1001);
+	CHECK(sys_ftruncate(direct, ARRAY_BYTES + 1) == 0 && other_size() == ARRAY_BYTES + 1);
+}
+
 /* --- a write beside a truncation --- */
 
 static void
@@ -237,6 +253,7 @@ const struct scene call_scenes[] = {
     SCENE(truncation_keeps_appenders_off, .fits = reaches_its_mount),
     SCENE(load_outlasts_truncation, .fits = reaches_its_mount),
     SCENE(failed_write_removes_nothing),
+    SCENE(truncation_follows_cached_write),
     SCENE(truncation_ends_write),
     SMALL_SCENE(truncation_ends_small_write),
     SCENE(write_outlasts_harmless_truncation),

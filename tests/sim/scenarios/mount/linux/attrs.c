@@ -91,8 +91,9 @@ capabilities_ask(void)
 {
 	static const char name[] = "security.capability";
 
-	request_call(FUSE_GETXATTR, kernel.node_id, &(struct fuse_getxattr_in){},
-		     sizeof(struct fuse_getxattr_in), name, sizeof(name), NULL, 0);
+	if (!inode.lacks_capabilities)
+		request_call(FUSE_GETXATTR, kernel.node_id, &(struct fuse_getxattr_in){},
+			     sizeof(struct fuse_getxattr_in), name, sizeof(name), NULL, 0);
 }
 
 /* --- notifications --- */

@@ -115,7 +115,7 @@ write_call(long number, struct file *f, const void *buf, size_t len, off_t off)
 	bit_lock(&inode.is_locked);
 	if (!file_is_direct(f) && !inode.lacks_capabilities) {
 		capabilities_ask();
-		inode.lacks_capabilities = true;
+		inode.lacks_capabilities = kernel.d->kills_suid; /* SB_NOSEC */
 	}
 	if ((f->flags & O_APPEND) != 0 && number != SYS_pwritev2)
 		off = (off_t)inode.size;
