@@ -9,7 +9,7 @@ full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_changes_nothing
-full_tests protected_links_are_renamed
+full_tests protected_links_are_renamed mkdir_meets_moved_directory
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
 
@@ -132,6 +132,32 @@ protected_links_are_renamed() { # Linux does nothing, and checks no permission
 	fails_with 'not permitted' mv "$mnt"/links/{a,other}
 	[ "$mnt/links/a" -ef "$mnt/links/b" ]
 	chattr -i "$mnt/links"
+}
+
+mkdir_meets_moved_directory() { # during any rename on the mount, the kernel cannot move a directory to its new name
+	start-dfuse.sh -m "$work/mover" --pool tank --cont home
+	mkdir -p "$mnt"/moved/{a/c,b,x/file,y}
+	python3 - "$mnt/moved" "$work/mover/moved" <<-'END'
+		import ctypes, itertools, os, sys, threading
+		here, there = sys.argv[1:]
+
+		def rename_for_ever():
+		    for names in itertools.cycle(["xy", "yx"]):
+		        os.rename(*(f"{here}/{name}/file" for name in names))
+
+		threading.Thread(target=rename_for_ever, daemon=True).start()
+		for name, create in itertools.product(["b", "a/c"] * 2, [os.mkdir, os.mkfifo, lambda path: os.symlink("b", path)]):
+		    held = [os.open(f"{here}/{name}", os.O_RDONLY) for name in ("b", "a/c")]
+		    assert ctypes.CDLL(None).renameat2(-100, f"{there}/b".encode(), -100, f"{there}/a/c".encode(), 2) == 0
+		    try:
+		        create(f"{here}/{name}")
+		        sys.exit(f"{name} was created twice")
+		    except FileExistsError:
+		        pass
+		    for fd in held:
+		        os.close(fd)
+	END
+	unmount "$work/mover"
 }
 
 mount_end() {

@@ -14,10 +14,12 @@
 #include "posix/fuse/names/moved.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/syscall.h>
 
 #include "posix/fuse/callers/caller.h"
 #include "posix/fuse/ops/ops.h"
@@ -99,6 +101,36 @@ caller_renames_to(struct dfuse *d, const struct node *from, const struct node *t
 	snprintf(t.text, sizeof(t.text), "%s", name);
 	call_in_thread(&d->stat_threads, target_read_run, &t, sizeof(t),
 		       dfuse_now_ns() + SECOND_NS);
+	return !t.differs;
+}
+
+static const struct creating_call {
+	long number;
+	int path_idx;
+} creating_calls[] = {
+#if defined(__x86_64__)
+    {SYS_mkdir, 0},   {SYS_mknod, 0},   {SYS_symlink, 1},   {SYS_link, 1},
+#endif
+    {SYS_mkdirat, 1}, {SYS_mknodat, 1}, {SYS_symlinkat, 2}, {SYS_linkat, 3},
+};
+
+bool
+caller_creates(struct dfuse *d, const char *name)
+{
+	struct target_read t = {.tid = caller_id(d, request_tid()), .differs = true};
+	unsigned long args[SYSCALL_ARG_NR];
+	const long number = caller_syscall_settled(t.tid, args);
+
+	for (size_t i = 0; i < countof(creating_calls); i++) {
+		if (creating_calls[i].number != number)
+			continue;
+		t.names[0] = t.names[1] = (struct rename_name){
+		    .dir_fd = AT_FDCWD, .address = args[creating_calls[i].path_idx]};
+		t.differs = false;
+		snprintf(t.text, sizeof(t.text), "%s", name);
+		call_in_thread(&d->stat_threads, target_read_run, &t, sizeof(t),
+			       dfuse_now_ns() + SECOND_NS);
+	}
 	return !t.differs;
 }
 
@@ -187,6 +219,23 @@ walk_start(struct node *dir, const char *name, struct node *former, const char *
 	free(p);
 }
 
+static bool
+has_other_parent_locked(const struct node *n, const struct node *dir)
+{
+	return n->dir_name != NULL ? !same_oid(n->dir_name->parent, dir->obj->oid) : n->unlinked;
+}
+
+bool
+moved_may_be_elsewhere(struct node *n, const struct node *dir)
+{
+	bool has_other_parent;
+
+	node_lock(n);
+	has_other_parent = has_other_parent_locked(n, dir);
+	node_unlock(n);
+	return has_other_parent || moved_is_arriving(dir);
+}
+
 void
 moved_check(struct node *n, struct node *dir, const char *name)
 {
@@ -203,7 +252,7 @@ moved_check(struct node *n, struct node *dir, const char *name)
 		parent = n->dir_name->parent;
 		snprintf(former_name, sizeof(former_name), "%s", n->dir_name->text);
 	}
-	moved = (n->dir_name != NULL || n->unlinked) && !same_oid(parent, dir->obj->oid);
+	moved = has_other_parent_locked(n, dir);
 	node_unlock(n);
 	if (!moved || request_is_own())
 		return;

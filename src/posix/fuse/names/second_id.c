@@ -145,6 +145,18 @@ is_target(const struct node *dir, const char *name, struct node *n)
 	       !may_be_mounted_on(n->vol->d, name);
 }
 
+/* The kernel does not repeat the last lookup of mkdir() and its like after ESTALE. With a second id
+ * it has no directory to move, and gives EEXIST. */
+static bool
+is_in_the_way(const struct node *dir, const char *name, struct node *n)
+{
+	const uint64_t hash = name_hash(dir, name);
+
+	return S_ISDIR(n->mode) && n->cleared_name != hash &&
+	       (moved_may_be_elsewhere(n, dir) || has_new_name(n, dir, hash)) &&
+	       caller_creates(n->vol->d, name) && !may_be_mounted_on(n->vol->d, name);
+}
+
 bool
 second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node *n)
 {
@@ -154,7 +166,7 @@ second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node
 
 	if (n->vol != dir->vol || n->vol->dfs->epoch != 0)
 		return false;
-	if (is_target(dir, name, n)) {
+	if (is_target(dir, name, n) || is_in_the_way(dir, name, n)) {
 		reply_second(req, n, hash);
 		return true;
 	}
