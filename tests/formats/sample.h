@@ -38,5 +38,7 @@ void entries_free(struct raft_entry *entries, size_t nr);
 struct vos_pool;
 int co_fn stripe_make(struct vos_pool *pool);
 int co_fn stripe_check(struct vos_pool *pool);
+int co_fn patch_make(struct vos_pool *pool);
+int co_fn patch_check(struct vos_pool *pool);
 
 #endif

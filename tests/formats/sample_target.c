@@ -368,6 +368,7 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_cont_create(pool, slotted), 0);
 	check_rc(fill_one(pool, slotted, fill_slotted), 0);
 	check_rc(stripe_make(pool), 0);
+	check_rc(patch_make(pool), 0);
 	check_rc(vos_cont_create(pool, shared), 0);
 	check_rc(fill_one(pool, shared, fill_shared), 0);
 	return vos_cont_destroy(pool, gone);
@@ -477,6 +478,7 @@ check_all(struct vos_pool *pool)
 	check_rc(fill_one(pool, history, check_history), 0);
 	check_rc(fill_one(pool, summed, check_summed), 0);
 	check_rc(stripe_check(pool), 0);
+	check_rc(patch_check(pool), 0);
 	return vos_usage_list(pool, check_usage, NULL);
 }
 

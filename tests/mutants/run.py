@@ -51,6 +51,7 @@ TESTS = {
     "vos_compact": ("src/store/vos/test_vos_compact", []),
     "vos_early": ("src/store/vos/test_vos_early", []),
     "vos_cuts": ("src/store/vos/test_vos_cuts", []),
+    "vos_patch": ("src/store/vos/test_vos_patch", []),
     "vos_full": ("src/store/vos/test_vos_full", []),
     "vos_damage": ("src/store/vos/test_vos_damage", []),
     "ec_group": ("src/server/ec/test_ec_group", []),

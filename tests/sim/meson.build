@@ -152,6 +152,13 @@ test_sim_ec_short = executable('test_sim_ec_short', 'scenarios/test_ec_short.c',
 test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: 'sim', timeout: 600)
 test('sim_ec_short_new_seeds', test_sim_ec_short, args: 'random', env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '100' : '4'},
   suite: ['sim', 'long'], timeout: 3600)
+test_sim_ec_patch = executable('test_sim_ec_patch', 'scenarios/scale/test_ec_patch.c', dependencies: sim_cluster_dep)
+test('sim_ec_patch', test_sim_ec_patch, args: 'random', env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_ec_patch_costs', test_sim_ec_patch, args: ['cheap', 'bounded'], env: unperturbed, suite: ['sim', 'full'], timeout: 600)
+test('sim_ec_patch_seeds', test_sim_ec_patch, args: 'random', env: long_run + {'SIM_FIRST': '2', 'SIM_RUNS': sim_plain ? '24' : '3'},
+  suite: ['sim', 'full'], timeout: 600)
+test('sim_ec_patch_new_seeds', test_sim_ec_patch, args: 'random', env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '100' : '4'},
+  suite: ['sim', 'long'], timeout: 3600)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_away.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)

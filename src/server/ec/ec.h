@@ -53,6 +53,7 @@ struct ec_stats {
 	uint64_t lost_nr;                /* stripes of which too much was lost */
 	uint64_t folded_nr, unfolded_nr; /* stripes */
 	uint64_t delta_nr;               /* of the folded ones: by adding a delta to their parity */
+	uint64_t patched_nr;             /* deltas that this member has stored as patches */
 	uint64_t checked_nr, bad_nr;     /* stripes of which parity was compared */
 	uint64_t checked_bytes;          /* read for that */
 };
@@ -89,6 +90,7 @@ struct ec_group {
 	uint32_t behind, silent;
 	enum ec_short encodes;
 	bool adds_deltas;     /* a fold may update the old parity by the change */
+	bool patches_parity;  /* and write only the blocks of the parity that change */
 	bool overwrites_wait; /* a few small ones wait until their dkey rests */
 	struct vos_pool *pool;
 	struct vos_cont *vos;
@@ -193,7 +195,7 @@ struct ec_fold {
 	uint32_t data_nr, punch_nr;
 	uint8_t *data;       /* UNFOLD: the same for all; FOLD: the parity of each parity member */
 	uint64_t data_bytes; /* for one member */
-	struct ec_delta delta; /* if it has a base, data has deltas: see ec_delta_add() */
+	struct ec_delta delta; /* if it has a base, data has deltas: see ec_delta_base() */
 	/* in the end no member has less space than before: it may take what is kept for that */
 	bool gives_back;
 };
@@ -235,6 +237,10 @@ enum { EC_FOLD_IODS = 3 };
 void ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
 		uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io);
 
+/* Each piece of a parity cell costs a degraded read one request to the drive. A patch in the middle
+ * of a piece makes three of it. */
+enum { EC_PATCHES_MAX = 4, EC_PIECES_MAX = 2 * EC_PATCHES_MAX + 1 };
+
 /* How one parity member stores a fold. It must outlast the update. */
 struct ec_write {
 	const struct ec_group *g;
@@ -247,14 +253,16 @@ struct ec_write {
 	int co_fn (*begin)(void *arg, struct vos_cont *vos, const struct vos_io *io,
 			   struct vos_update **ret_up);
 	void *arg;
-	daos_iod_t iods[EC_FOLD_IODS];
+	daos_iod_t iods[EC_FOLD_IODS + 1];
+	daos_recx_t patches[EC_PATCHES_MAX]; /* see ec_patch.h */
+	uint32_t patch_nr;
 };
-/* Begin the update and fill it. -DER_NONEXIST: as from ec_delta_add(). */
+/* Begin the update and fill it. -DER_NONEXIST: as from ec_delta_base(). */
 int co_fn ec_write(struct ec_write *w, const struct ec_fold *f, struct vos_update **ret_up);
-/* Put the sum of this member's older parity and a delta into buf, which has the size of that
- * parity. -DER_NONEXIST: it cannot be read and verified, so the stripe must be encoded anew. */
-int co_fn ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
-		       const struct ec_delta *delta, const struct iovec *bytes, uint8_t *buf);
+/* Read this member's older parity, to which a delta of so many bytes is to be added.
+ * -DER_NONEXIST: it cannot be read and verified, so the stripe must be encoded anew. */
+int co_fn ec_delta_base(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
+			const struct ec_delta *delta, uint64_t delta_bytes, uint8_t *buf);
 /* Store an extent of a version that this member has missed. io has all but the records; a rec_size
  * of 0 makes a hole. */
 int co_fn ec_write_extent(struct vos_cont *vos, struct vos_io io, daos_recx_t recx,

@@ -374,6 +374,7 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 		return rc;
 	b->g.encodes = EC_SHORT_PUNCHED;
 	b->g.adds_deltas = true;
+	b->g.patches_parity = (pool_map_features(cont->pool->map) & FEAT_LEVEL_11) != 0;
 	b->g.pool = cont->pool->vos;
 	b->g.vos = vos;
 	b->g.oid = (struct vos_oid){.id = oid, .shard = shard};

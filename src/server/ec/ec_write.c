@@ -19,6 +19,7 @@
 #include "base/invariant.h"
 #include "base/iov.h"
 #include "server/dtx/dtx.h"
+#include "server/ec/ec_patch.h"
 #include "store/vos/vos_reserve.h"
 
 /* Return where an extent list stores this extent. */
@@ -75,22 +76,20 @@ ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32
 }
 
 int co_fn
-ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
-	     const struct ec_delta *delta, const struct iovec *bytes, uint8_t *buf)
+ec_delta_base(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
+	      const struct ec_delta *delta, uint64_t delta_bytes, uint8_t *buf)
 {
 	const struct ec_key key = {.dkey = parity->dkey, .akey = parity->akey};
 	const uint64_t len = parity->recx.rx_nr * rec_size;
 	int rc;
 
 	if (parity->recx.rx_idx < EC_PARITY_BIT || delta->off_bytes > len ||
-	    bytes->iov_len > len - delta->off_bytes)
+	    delta_bytes > len - delta->off_bytes)
 		return -DER_INVAL;
 	if (ec_loses_for_good(vos))
 		return -DER_NONEXIST;
 	rc = ec_local_read(vos, &parity->oid, &key, &parity->recx, delta->base, rec_size, buf, NULL,
 			   NULL);
-	if (rc == 0)
-		ec_add(bytes->iov_len, bytes->iov_base, buf + delta->off_bytes);
 	return rc == 0 || rc == -DER_NOMEM ? rc : -DER_NONEXIST;
 }
 
@@ -111,13 +110,27 @@ is_whole_parity(const struct ec_layout *l, const struct ec_fold *f)
 }
 
 static int co_fn
-delta_fill(struct ec_write *w, const struct ec_fold *f, const struct iovec *iov, uint32_t nr)
+update_begin(struct ec_write *w, struct vos_update **ret_up)
+{
+	if (w->begin != NULL)
+		return w->begin(w->arg, w->g->vos, &w->io, ret_up);
+	if (w->origin == EC_ORIGIN_LOCAL)
+		return vos_copy_begin(w->g->vos, &w->io, ret_up);
+	return vos_update_begin(w->g->vos, &w->io, ret_up);
+}
+
+/* Store the sum of the old parity and the delta. */
+static int co_fn
+delta_write(struct ec_write *w, const struct ec_fold *f, struct vos_update **ret_up)
 {
 	const struct vos_range parity = {w->io.oid, w->key.dkey, w->key.akey, f->recxs[0]};
 	const uint64_t len = parity.recx.rx_nr * f->rec_size;
 	struct iovec delta = {(void *)w->data, f->data_bytes};
 	CLEANUP(freep)
 	uint8_t *sum = mem_alloc(len + (w->pull != NULL ? f->data_bytes : 0));
+	const struct iovec *iov;
+	uint32_t nr;
+	bool patches;
 	int rc = 0;
 
 	if (sum == NULL)
@@ -127,10 +140,24 @@ delta_fill(struct ec_write *w, const struct ec_fold *f, const struct iovec *iov,
 		rc = w->pull(w->arg, &delta, 1);
 	}
 	if (rc == 0)
-		rc = ec_delta_add(w->g->vos, &parity, f->rec_size, &f->delta, &delta, sum);
-	if (rc == 0)
+		rc = ec_delta_base(w->g->vos, &parity, f->rec_size, &f->delta, delta.iov_len, sum);
+	if (rc != 0)
+		return rc;
+	patches = ec_patch_plan(w, f, sum, delta.iov_base);
+	if (patches)
+		ec_patch_io(w, f);
+	ec_add(delta.iov_len, delta.iov_base, sum + f->delta.off_bytes);
+	rc = update_begin(w, ret_up);
+	if (rc != 0)
+		return rc;
+	if (patches) {
+		ec_patch_fill(w, f, sum, *ret_up);
+		w->g->stats->patched_nr++;
+	} else {
+		iov = vos_update_iov(*ret_up, 0, &nr);
 		iov_from_buf(iov, (int)nr, 0, sum, len);
-	return rc;
+	}
+	return 0;
 }
 
 int co_fn
@@ -147,18 +174,13 @@ ec_write(struct ec_write *w, const struct ec_fold *f, struct vos_update **ret_up
 	w->io.op_nr = ec_origin_op(w->origin);
 	ec_fold_io(w->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr,
 		   w->iods, &w->io);
-	if (w->begin != NULL)
-		rc = w->begin(w->arg, w->g->vos, &w->io, ret_up);
-	else if (w->origin == EC_ORIGIN_LOCAL)
-		rc = vos_copy_begin(w->g->vos, &w->io, ret_up);
-	else
-		rc = vos_update_begin(w->g->vos, &w->io, ret_up);
+	if (f->data_nr > 0 && f->delta.base != 0)
+		return delta_write(w, f, ret_up);
+	rc = update_begin(w, ret_up);
 	if (rc != 0 || f->data_nr == 0)
 		return rc;
 	iov = vos_update_iov(*ret_up, 0, &nr);
-	if (f->delta.base != 0)
-		rc = delta_fill(w, f, iov, nr);
-	else if (w->pull != NULL)
+	if (w->pull != NULL)
 		rc = w->pull(w->arg, iov, nr);
 	else
 		iov_from_buf(iov, (int)nr, 0, w->data, f->data_bytes);

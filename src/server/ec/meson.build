@@ -2,7 +2,7 @@ ec_svc_cold = static_library('ec_svc_cold',
   'copy/ec_catch.c', 'copy/ec_resync_aggregate.c', 'copy/ec_parity_rebuild.c', 'copy/ec_forward.c', 'copy/ec_invalidate.c',
   'ec_room.c', 'ec_scrub.c', 'ec_unpin.c',
   c_args: cold_args, include_directories: inc, dependencies: dtx_svc_dep)
-ec_svc_lib = static_library('ec_svc', 'ec_bg.c', 'ec_extents.c', 'ec_note.c', 'ec_fold.c', 'ec_gather.c', 'ec_local.c', 'ec_part.c', 'ec_plan.c', 'ec_read.c', 'ec_scan.c', 'ec_svc.c', 'ec_walk.c', 'ec_write.c',
+ec_svc_lib = static_library('ec_svc', 'ec_bg.c', 'ec_extents.c', 'ec_note.c', 'ec_fold.c', 'ec_gather.c', 'ec_local.c', 'ec_part.c', 'ec_patch.c', 'ec_plan.c', 'ec_read.c', 'ec_scan.c', 'ec_svc.c', 'ec_walk.c', 'ec_write.c',
   link_whole: ec_svc_cold,
   c_args: warm_args,
   include_directories: inc,

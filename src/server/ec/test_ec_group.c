@@ -486,9 +486,8 @@ fold(struct group *g, uint64_t stripe, bool may_stop, bool *ret_step)
 			check_rc(ec_local_read(s->cont, &old.oid, &key, &old.recx, f.delta.base,
 					       REC, sum, &ops, s),
 				 0);
-			check_rc(ec_delta_add(s->cont, &old, REC, &f.delta,
-					      &(struct iovec){(void *)bytes, f.data_bytes}, sum),
-				 0);
+			check_rc(ec_delta_base(s->cont, &old, REC, &f.delta, f.data_bytes, sum), 0);
+			ec_add(f.data_bytes, bytes, sum + f.delta.off_bytes);
 			bytes = sum;
 			g->stats.delta_nr += i == 0;
 		}

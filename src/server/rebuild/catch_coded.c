@@ -22,6 +22,7 @@
 #include "server/dtx/move.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
+#include "store/vos/vos_modified.h"
 
 int
 catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_id_t oid,
@@ -111,6 +112,10 @@ catch_share_of(const struct catch_walk *walk, const struct vos_change *ch, const
 		return single_share(walk, ch, dkey);
 	if (ch->recx.rx_idx >= EC_EXTENTS_IDX)
 		return SHARE_NONE; /* an extent list travels with its parity */
+	/* Patches leave parity in pieces, of which the first stands for all. */
+	if (ch->recx.rx_idx >= EC_PARITY_BIT && !ch->punched && ch->at.op == VOS_OP_ENCODING &&
+	    (ch->recx.rx_idx & ~EC_PARITY_BIT) % c->l.cell_rec != 0)
+		return SHARE_NONE;
 	if (ch->recx.rx_idx >= EC_PARITY_BIT)
 		return !ch->punched ? SHARE_PARITY : to_data ? SHARE_NONE : SHARE_ALL;
 	if (ch->punched)

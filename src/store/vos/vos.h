@@ -300,6 +300,8 @@ struct vos_io {
 	 * is about to change it. A part of a single value may be removed instead (iod_size 0). */
 	bool repair;
 	uint64_t repair_at; /* the epoch at which that version is seen; 0: the newest */
+	uint64_t
+	    base; /* updates: not 0 makes it a patch of the version of this epoch (vos_patch.h) */
 	/* updates: may take what is kept for giving space back: when it is entered, more is free */
 	bool gives_back;
 	/* updates: nobody knows the bytes that belong here. Where that version is not here already,

@@ -140,6 +140,7 @@ struct vos_pool {
 	/* extents that aggregation merged since the pool was opened */
 	uint64_t merged_nr;
 	uint64_t dead_bytes, dead_ns; /* as in struct vos_backlog */
+	int64_t doubled_bytes;        /* of records whose first drop will leave nothing dead */
 	bool overflows;               /* vos_pool_overflow_set() */
 	bool log_from_tier;
 	bool read_only;
@@ -315,6 +316,8 @@ struct vos_tx {
 	uint8_t hold;         /* enum vos_hold */
 	int64_t shared_bytes; /* of what it has taken: in trees that many objects share */
 	int64_t dead_bytes;   /* of the records that it drops, less the storage that it frees */
+	int64_t
+	    doubled_bytes; /* of the records that it gives a second version, in the same storage */
 	/* Trimming only: aggregation below this epoch; 0 = by the container's floor. */
 	uint64_t below;
 };
@@ -582,7 +585,7 @@ struct vos_piece {
 	uint64_t bytes;
 	uint64_t rec_size;
 	uint32_t whole; /* single value: as in struct vos_sv_df */
-	uint8_t kind;   /* VOS_VER_PUNCH, INLINE, NVME, LIST (single values) */
+	uint8_t kind;   /* VOS_VER_PUNCH, INLINE, NVME, LIST (single values); VOS_INTENT_CARRIED */
 	uint8_t *buf;   /* INLINE; NULL: they must not be copied out of stored */
 	struct vos_stored stored;
 	uint8_t *sum; /* checksums, one for each chunk it touches; NULL = none */

@@ -37,6 +37,20 @@ vos_cont_follow(struct vos_tx *t, uint64_t max_epoch)
 	return 0;
 }
 
+static void
+dead_bytes_add(const struct vos_tx *t)
+{
+	struct vos_pool *pool = t->pool;
+	const int64_t alive_bytes =
+	    MIN(MAX(t->dead_bytes, 0), pool->doubled_bytes + t->doubled_bytes);
+	const int64_t bytes = t->dead_bytes - alive_bytes;
+
+	pool->doubled_bytes += t->doubled_bytes - alive_bytes;
+	pool->dead_bytes = MAX((int64_t)pool->dead_bytes + bytes, 0);
+	if (bytes > 0 && t->below == 0)
+		pool->dead_ns = xs_now_ns(pool->xs);
+}
+
 static int
 tx_once(const struct vos_tx_args *args, struct heap_resv *resv, uint64_t *ret_lsn)
 {
@@ -68,9 +82,7 @@ tx_once(const struct vos_tx_args *args, struct heap_resv *resv, uint64_t *ret_ls
 	if (args->certain)
 		heap_tx_certain(t.tx);
 	heap_tx_commit(t.tx, ret_lsn);
-	t.pool->dead_bytes = MAX((int64_t)t.pool->dead_bytes + t.dead_bytes, 0);
-	if (t.dead_bytes > 0 && t.below == 0)
-		t.pool->dead_ns = xs_now_ns(t.pool->xs);
+	dead_bytes_add(&t);
 	if (!args->trim && args->ord.epoch > t.pool->max_epoch)
 		t.pool->max_epoch = args->ord.epoch;
 	return 0;

@@ -25,7 +25,7 @@ update_small(const struct vos_update *up)
 {
 	uint64_t key_bytes = up->dkey.len;
 
-	if (up->io.iod_nr > AKEYS_MAX || up->piece_nr > VOS_SMALL_PIECES ||
+	if (up->io.base != 0 || up->io.iod_nr > AKEYS_MAX || up->piece_nr > VOS_SMALL_PIECES ||
 	    up->ext_nr > VOS_SMALL_PIECES || up->buf_bytes + up->sums_bytes > INLINE_BYTES_MAX)
 		return false;
 	for (uint32_t i = 0; i < up->io.iod_nr; i++) {

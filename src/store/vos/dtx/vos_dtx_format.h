@@ -14,8 +14,9 @@
 
 #include "store/tree/btree.h"
 
-/* Version 3 adds VOS_INTENT_STORED, and is written only to pools with VOS_FORMAT_SLOTS. */
-enum { VOS_INTENT_VERSION = 3, VOS_INTENT_OLDEST = 2 };
+/* A body has the oldest version that can describe it. Version 3 adds VOS_INTENT_STORED, and is
+ * written only to pools with VOS_FORMAT_SLOTS. Version 4 adds VOS_INTENT_CARRIED, for patches. */
+enum { VOS_INTENT_VERSION = 4, VOS_INTENT_WITH_STORED = 3, VOS_INTENT_OLDEST = 2 };
 
 /* Tree of a container: LEX, key client (16) | sequence big-endian (8). */
 enum { VOS_DTX_KEY = 24 };
@@ -63,6 +64,8 @@ static_assert(sizeof(struct vos_slots_df) == 2064, "format");
 /* A kind of piece beside enum vos_ver_kind: INLINE, with the bytes in a heap object of their own.
  */
 enum { VOS_INTENT_STORED = 6 };
+/* The first piece of a patch. It has no data, but the u64 epoch of the version that has them. */
+enum { VOS_INTENT_CARRIED = 7 };
 
 /* A body: u16 version, u16 0, u32 operations, u32 length of the participants, these, and the
  * operations. How many bytes each part takes, the least where lengths differ: */

@@ -46,7 +46,8 @@ put_key(struct codec_wr *wr, const struct vos_key *key)
 }
 
 static void
-put_piece(struct codec_wr *wr, const struct vos_piece *piece, struct vos_stored stored)
+put_piece(struct codec_wr *wr, const struct vos_piece *piece, struct vos_stored stored,
+	  uint64_t base)
 {
 	uint32_t i;
 
@@ -62,6 +63,8 @@ put_piece(struct codec_wr *wr, const struct vos_piece *piece, struct vos_stored 
 		codec_wr_u32(wr, stored.taken_bytes);
 	} else if (piece->kind == VOS_VER_INLINE) {
 		codec_wr_bytes(wr, piece->buf, piece->bytes);
+	} else if (piece->kind == VOS_INTENT_CARRIED) {
+		codec_wr_u64(wr, base);
 	}
 	if (piece->kind != VOS_VER_NVME && piece->kind != VOS_VER_LIST)
 		return;
@@ -95,7 +98,7 @@ put_update(struct codec_wr *wr, const struct vos_update *up, const struct vos_st
 		codec_wr_u32(wr, ui->piece_nr);
 		for (j = ui->piece_first; j < ui->piece_first + ui->piece_nr; j++)
 			put_piece(wr, &up->pieces[j],
-				  stored != NULL ? stored[j] : (struct vos_stored){0});
+				  stored != NULL ? stored[j] : (struct vos_stored){0}, up->io.base);
 	}
 }
 
@@ -162,6 +165,8 @@ update_bytes(const struct vos_update *up, uint32_t apart)
 		sum += VOS_INTENT_PIECE + (piece->sum != NULL ? piece->sum_bytes : 0);
 		if (piece->kind == VOS_VER_INLINE)
 			sum += apart & 1 ? VOS_INTENT_OBJECT : piece->bytes;
+		else if (piece->kind == VOS_INTENT_CARRIED)
+			sum += sizeof(up->io.base);
 		else if (piece->kind != VOS_VER_PUNCH)
 			sum += sizeof(uint32_t) + (uint64_t)piece->ext_nr * VOS_INTENT_RUN;
 	}
@@ -197,6 +202,15 @@ piece_store(struct vos_tx *t, const struct vos_piece *piece, struct vos_stored *
 	return 0;
 }
 
+static uint16_t
+body_version(const struct vos_ops *ops, uint32_t apart)
+{
+	for (uint32_t i = 0; i < ops->nr; i++)
+		if (ops->one[i].up != NULL && ops->one[i].up->io.base != 0)
+			return VOS_INTENT_VERSION;
+	return apart != 0 ? VOS_INTENT_WITH_STORED : VOS_INTENT_OLDEST;
+}
+
 int
 vos_body_encode(struct vos_tx *t, const struct vos_ops *ops, const void *part, uint32_t apart,
 		struct vos_intent *in)
@@ -211,7 +225,7 @@ vos_body_encode(struct vos_tx *t, const struct vos_ops *ops, const void *part, u
 	if (rc != 0)
 		return rc;
 	codec_wr_init_fixed(&wr, in->body, in->body_bytes);
-	codec_wr_u16(&wr, apart != 0 ? VOS_INTENT_VERSION : VOS_INTENT_OLDEST);
+	codec_wr_u16(&wr, body_version(ops, apart));
 	codec_wr_u16(&wr, 0);
 	codec_wr_u32(&wr, ops->nr);
 	codec_wr_u32(&wr, in->part_len);
@@ -264,7 +278,7 @@ skip_piece(struct codec_rd *rd, struct sizes *sz)
 	rec_size = codec_rd_u64(rd);
 	codec_rd_ref(rd, codec_rd_u32(rd));
 	sz->piece_nr++;
-	if (nr == 0 || kind < VOS_VER_PUNCH || kind > VOS_INTENT_STORED ||
+	if (nr == 0 || kind < VOS_VER_PUNCH || kind > VOS_INTENT_CARRIED ||
 	    kind == VOS_VER_COUNTED || __builtin_mul_overflow(nr, rec_size, &bytes)) {
 		codec_rd_fail(rd);
 		return;
@@ -273,6 +287,8 @@ skip_piece(struct codec_rd *rd, struct sizes *sz)
 		codec_rd_ref(rd, bytes);
 	if (kind == VOS_INTENT_STORED)
 		codec_rd_ref(rd, VOS_INTENT_OBJECT);
+	if (kind == VOS_INTENT_CARRIED)
+		codec_rd_u64(rd);
 	if (kind != VOS_VER_NVME && kind != VOS_VER_LIST)
 		return;
 	exts = get_count(rd, VOS_INTENT_RUN);
@@ -302,7 +318,7 @@ skip_iods(struct codec_rd rd, uint32_t iod_nr, struct sizes *sz, int *ret_err)
 }
 
 static void
-get_piece(struct codec_rd *rd, struct vos_update *up, bool may_be_stored)
+get_piece(struct codec_rd *rd, struct vos_update *up, bool of_array)
 {
 	struct vos_piece *piece = &up->pieces[up->piece_nr++];
 	uint32_t i;
@@ -326,8 +342,13 @@ get_piece(struct codec_rd *rd, struct vos_update *up, bool may_be_stored)
 		piece->stored.off = codec_rd_u64(rd);
 		piece->stored.taken_bytes = codec_rd_u32(rd);
 		up->buf_bytes += piece->bytes;
-		if (!may_be_stored || up->piece_nr > VOS_SMALL_PIECES || piece->stored.off == 0 ||
+		if (!of_array || up->piece_nr > VOS_SMALL_PIECES || piece->stored.off == 0 ||
 		    piece->bytes == 0 || piece->bytes > piece->stored.taken_bytes)
+			codec_rd_fail(rd);
+	} else if (piece->kind == VOS_INTENT_CARRIED) {
+		piece->bytes = 0;
+		up->io.base = codec_rd_u64(rd);
+		if (!of_array || up->piece_nr != 1 || up->iods[0].piece_nr != 1 || up->io.base == 0)
 			codec_rd_fail(rd);
 	}
 	if (piece->kind != VOS_VER_NVME && piece->kind != VOS_VER_LIST)

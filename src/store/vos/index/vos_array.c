@@ -12,6 +12,7 @@
 #include "store/vos/vos_internal.h"
 
 #include "base/log.h"
+#include "store/vos/index/vos_carry.h"
 
 int
 vos_ver_find(struct heap *heap, const struct vos_seg_df *seg, uint64_t epoch, struct vos_ord hidden,
@@ -367,11 +368,9 @@ older_alloc(struct vos_tx *t, const struct vos_ver_df *ver, uint64_t *ret_off)
 
 enum { DEEP = 500 }; /* versions: may be why a record is too large */
 
-/* Split a segment, with every version in its stack, at a record inside it. *seg becomes the left
- * one. */
-static int
-seg_split(struct vos_tx *t, uint64_t akey, struct vos_seg *seg, uint64_t at,
-	  struct vos_seg *ret_right)
+int
+vos_seg_split(struct vos_tx *t, uint64_t akey, struct vos_seg *seg, uint64_t at,
+	      struct vos_seg *ret_right)
 {
 	uint64_t len = seg->df.len, n = at - seg->start, left_off = 0;
 	struct vos_ver_df ver = seg->df.ver, left, right;
@@ -463,11 +462,9 @@ is_held(const struct vos_ver_df *ver)
 	       ((ver->op_kept & VOS_VER_PART) == 0 || (ver->op_kept & VOS_VER_KEPT) != 0);
 }
 
-/* Put a new version, which covers the whole segment, into its stack; drop it or the one below when
- * nobody needs it. The caller stores *seg. */
-static int
-stack_push(struct vos_tx *t, struct vos_seg *seg, const struct vos_punches *p,
-	   struct vos_ver_df *ver)
+int
+vos_seg_push(struct vos_tx *t, struct vos_seg *seg, const struct vos_punches *p,
+	     struct vos_ver_df *ver)
 {
 	struct vos_hist h = {.heap = t->heap, .older = seg->df.ver.older};
 	struct vos_ver_df x = seg->df.ver, *above = &seg->df.ver;
@@ -644,9 +641,8 @@ rest_place(struct vos_tx *t, uint64_t akey, struct rest *rest, uint64_t to)
 	return rc != 0 ? rc : vos_seg_put(t, akey, &seg);
 }
 
-/* The first segment that has a record at or after pos. */
-static int
-seg_at_or_after(struct vos_tx *t, uint64_t akey, uint64_t pos, struct vos_seg *ret_seg)
+int
+vos_seg_from(const struct vos_tx *t, uint64_t akey, uint64_t pos, struct vos_seg *ret_seg)
 {
 	struct vos_krec k;
 	int rc;
@@ -672,19 +668,19 @@ push_part(struct vos_tx *t, uint64_t akey, const struct vos_punches *p, struct v
 	int rc;
 
 	if (seg->start < lo) {
-		rc = seg_split(t, akey, seg, lo, &right);
+		rc = vos_seg_split(t, akey, seg, lo, &right);
 		if (rc != 0)
 			return rc;
 		*seg = right;
 	}
 	if (seg->start + seg->df.len > hi) {
-		rc = seg_split(t, akey, seg, hi, &right);
+		rc = vos_seg_split(t, akey, seg, hi, &right);
 		if (rc != 0)
 			return rc;
 	}
 	rc = rest_take(t, rest, hi, &ver);
 	if (rc == 0)
-		rc = stack_push(t, seg, p, &ver);
+		rc = vos_seg_push(t, seg, p, &ver);
 	return rc != 0 ? rc : vos_seg_put(t, akey, seg);
 }
 
@@ -739,7 +735,7 @@ vos_arr_write(struct vos_tx *t, uint64_t akey, const struct vos_punches *p, stru
 		return rc;
 	rc = vos_ver_make(t, piece, &rest.ver);
 	while (rc == 0 && pos < rest.end) {
-		rc = seg_at_or_after(t, akey, pos, &seg);
+		rc = vos_seg_from(t, akey, pos, &seg);
 		if (rc == -DER_NONEXIST || (rc == 0 && seg.start >= rest.end)) {
 			rc = 0;
 			break;

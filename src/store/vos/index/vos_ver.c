@@ -14,6 +14,7 @@
 #include "store/vos/vos_internal.h"
 
 #include "base/log.h"
+#include "store/vos/index/vos_carry.h"
 
 static int
 blocks_free(struct vos_tx *t, uint64_t blk, uint64_t blk_nr)
@@ -237,6 +238,23 @@ vos_ver_cut(struct vos_tx *t, const struct vos_ver_df *ver, uint64_t start, uint
 		right->addr = left->addr;
 	}
 	return ext_get(t, left->addr);
+}
+
+int
+vos_ver_share(struct vos_tx *t, struct vos_ver_df *ver, uint64_t start, uint64_t len,
+	      struct vos_ver_df *ret_copy)
+{
+	struct part whole;
+	int rc = part_whole(t, ver, start, len, &whole);
+
+	if (rc == 0 && ver->kind != VOS_VER_COUNTED)
+		rc = ver_to_counted(t, ver, part_end(ver, &whole, &whole));
+	if (rc != 0)
+		return rc;
+	*ret_copy = *ver;
+	t->doubled_bytes += len * ver->rec_size;
+	rc = vos_sums_set(t, ret_copy, &whole.sums);
+	return rc != 0 ? rc : ext_get(t, ver->addr);
 }
 
 /* Replace the checksums of a version by those of a part of it. */

@@ -5,6 +5,7 @@
  * the context's own buffer; others get blocks of the NVMe tier and cache memory for them, into
  * which the caller receives. The second step is in vos_update_commit.c.
  */
+#include "store/vos/dtx/vos_dtx_format.h"
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/io/vos_update.h"
 #include "store/vos/aggregate/vos_merge.h"
@@ -331,9 +332,27 @@ single_piece(struct vos_update *up, uint64_t size)
 	return piece_add(up, VOS_VER_INLINE, 0, 1, size);
 }
 
+/* The first iod of a patch. */
+static int
+carried_piece(struct vos_update *up, const daos_iod_t *iod)
+{
+	const daos_recx_t *recx = iod->iod_recxs;
+	int rc;
+
+	if (iod->iod_nr != 1 || iod->iod_size == 0 || recx->rx_idx + recx->rx_nr <= recx->rx_idx ||
+	    recx->rx_nr > UINT32_MAX || up->io.hold & ~VOS_HOLD_PUNCHED || up->io.repair ||
+	    up->io.lost)
+		return -DER_INVAL;
+	rc = piece_add(up, VOS_INTENT_CARRIED, recx->rx_idx, recx->rx_nr, iod->iod_size);
+	if (rc == 0)
+		up->pieces[0].bytes = 0;
+	return rc;
+}
+
 static int co_fn
 iod_pieces(struct vos_update *up, const daos_iod_t *iod, struct update_iod *ui)
 {
+	const bool is_carried = up->io.base != 0 && iod == up->io.iods;
 	uint32_t i;
 	int rc;
 
@@ -343,7 +362,7 @@ iod_pieces(struct vos_update *up, const daos_iod_t *iod, struct update_iod *ui)
 		return rc;
 	switch (iod->iod_type) {
 	case DAOS_IOD_SINGLE:
-		if (iod->iod_nr > 1)
+		if (iod->iod_nr > 1 || is_carried)
 			return -DER_INVAL;
 		rc = single_piece(up, iod->iod_size);
 		if (rc == 0 && iod->iod_size != 0)
@@ -352,7 +371,9 @@ iod_pieces(struct vos_update *up, const daos_iod_t *iod, struct update_iod *ui)
 	case DAOS_IOD_ARRAY:
 		if (iod->iod_size > UINT32_MAX || (iod->iod_nr != 0 && iod->iod_recxs == NULL))
 			return -DER_INVAL;
-		for (i = 0; rc == 0 && i < iod->iod_nr; i++)
+		if (is_carried)
+			rc = carried_piece(up, iod);
+		for (i = 0; rc == 0 && !is_carried && i < iod->iod_nr; i++)
 			rc = extent_pieces(up, &iod->iod_recxs[i], iod->iod_size);
 		break;
 	default:

@@ -4,6 +4,7 @@
  * the blocks, and waits for the log. Nothing is visible before, everything after.
  */
 #include "store/vos/dtx/vos_order.h"
+#include "store/vos/index/vos_carry.h"
 #include "store/vos/index/vos_changed.h"
 #include "store/vos/io/vos_update.h"
 #include "store/vos/usage/vos_charge.h"
@@ -203,7 +204,7 @@ apply_iod(struct vos_tx *t, struct vos_update *up, uint32_t i, struct vos_path *
 	path->akey_name = &ui->akey;
 	p->level[2] = NULL;
 	rc = vos_changed_akey(t, path);
-	if (rc == 0 && ui->piece_nr == 1)
+	if (rc == 0 && ui->piece_nr == 1 && up->io.base == 0)
 		rc = vos_fold_akey(t, path, p, array, &up->pieces[ui->piece_first], &done);
 	if (rc != 0 || done)
 		return rc;
@@ -217,8 +218,11 @@ apply_iod(struct vos_tx *t, struct vos_update *up, uint32_t i, struct vos_path *
 	for (j = 0; rc == 0 && j < ui->piece_nr; j++) {
 		struct vos_piece *piece = &up->pieces[ui->piece_first + j];
 
-		rc = array ? vos_arr_write(t, path->akey, p, piece)
-			   : vos_sv_write(t, path->akey, p, piece);
+		if (piece->kind == VOS_INTENT_CARRIED)
+			rc = vos_patch_carry(t, path->akey, p, piece);
+		else
+			rc = array ? vos_arr_write(t, path->akey, p, piece)
+				   : vos_sv_write(t, path->akey, p, piece);
 	}
 	return rc != 0 ? rc
 		       : vos_key_touch(t, path->akey, VOS_KEY_AKEY, up->io.epoch, up->io.epoch);
@@ -238,6 +242,22 @@ iod_hold(const struct vos_update *up, uint32_t i)
 		   : hold;
 }
 
+/* Is the version still there whose records a patch carries over? -DER_NONEXIST. */
+static int
+base_check(const struct vos_tx *t, const struct vos_update *up)
+{
+	const struct vos_piece *carried = &up->pieces[0];
+	const daos_key_t dkey = {.iov_buf = (void *)up->dkey.buf, .iov_len = up->dkey.len};
+	const daos_key_t akey = {.iov_buf = (void *)up->iods[0].akey.buf,
+				 .iov_len = up->iods[0].akey.len};
+	const struct vos_range extent = {up->io.oid, &dkey, &akey, {carried->idx, carried->nr}};
+
+	return up->io.base >= t->ord.epoch
+		   ? -DER_NONEXIST
+		   : vos_patch_base_check(t, &extent, up->io.base, carried->rec_size,
+					  &(uint64_t){0});
+}
+
 static int
 index_update(struct vos_tx *t, struct vos_update *up, bool check)
 {
@@ -252,6 +272,11 @@ index_update(struct vos_tx *t, struct vos_update *up, bool check)
 	for (i = 0; i < up->piece_nr; i++)
 		up->pieces[i].published = false;
 	t->hold = iod_hold(up, 0);
+	if (up->io.base != 0)
+		rc = base_check(t, up);
+	/* A prepared patch must commit. What has replaced its base has replaced it too. */
+	if (rc != 0)
+		return rc == -DER_NONEXIST && !check ? 0 : rc;
 	if (check)
 		rc = vos_update_conditions(t, up);
 	if (rc == 0)
@@ -260,7 +285,7 @@ index_update(struct vos_tx *t, struct vos_update *up, bool check)
 		rc = vos_changed_path(t, &path);
 	if (rc == 0 && up->io.iod_nr == 1) {
 		path.akey_name = &up->iods[0].akey;
-		if (up->piece_nr == 1)
+		if (up->piece_nr == 1 && up->io.base == 0)
 			rc = vos_fold_write(t, &path, up->io.iods[0].iod_type == DAOS_IOD_ARRAY,
 					    &up->pieces[0], &done);
 	}

@@ -15,6 +15,7 @@
 #include <daos_prop.h>
 
 #include "base/coding/crc.h"
+#include "store/vos/dtx/vos_dtx_format.h"
 
 enum { SUMS_TURN_BYTES = 4 << 20 }; /* summed up between two yields, about */
 
@@ -155,7 +156,7 @@ iod_fill(struct vos_cont *cont, const struct vos_io *io, uint32_t iod_idx, struc
 	struct vos_iod_sums given = io->sums != NULL ? io->sums[iod_idx] : (struct vos_iod_sums){0};
 	struct iov_iter it;
 
-	if (piece_nr == 0 || iod->iod_size == 0)
+	if (piece_nr == 0 || iod->iod_size == 0 || piece->kind == VOS_INTENT_CARRIED)
 		return 0;
 	iov_iter_init(&it, iov, iov_nr);
 	if (iod->iod_type == DAOS_IOD_SINGLE)
@@ -180,7 +181,7 @@ vos_update_sums_prepare(struct vos_update *up)
 		for (j = 0; j < ui->piece_nr; j++) {
 			struct vos_piece *piece = &up->pieces[ui->piece_first + j];
 
-			if (piece->kind == VOS_VER_PUNCH)
+			if (piece->kind == VOS_VER_PUNCH || piece->kind == VOS_INTENT_CARRIED)
 				continue;
 			piece->sum_bytes =
 			    single ? cont->csum.len
