@@ -238,7 +238,10 @@ job_array() { # the tasks of one user on one node
 	not flock -n "$dir/log" true
 	local serving=2 other=3
 	task_processes 2 | xargs -I{} cat /proc/{}/comm | grep -x dfuse || serving=3 other=2
+	task_processes $other | xargs kill -STOP # the locks must not depend on how soon its standby runs
 	eventually killed $serving
+	sleep 1
+	task_processes $other | xargs kill -CONT
 	echo two >&5
 	not flock -n "$dir/log" true
 	exec 5>&-
@@ -284,7 +287,6 @@ job_array() { # the tasks of one user on one node
 	(exec 5>"$dir/last" && flock 5 && mkfifo go && read -r <go && echo checkpoint >&5) &
 	eventually test -p go
 	{ task_processes 20; task_processes 19; } | xargs kill -TERM
-	sleep 1 # a round of the agent must not meet the death
 	task_processes 19 | xargs kill -STOP
 	eventually killed 19
 	eventually serves 20

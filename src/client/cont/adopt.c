@@ -4,9 +4,13 @@
  */
 #include "client/cont/adopt.h"
 
+#include <unistd.h>
+
 #include "base/err.h"
 #include "base/time_units.h"
 #include "client/cont/cont_internal.h"
+#include "client/core/agent.h"
+#include "client/core/hold_watch.h"
 #include "client/event/event.h"
 #include "client/pool/pool.h"
 #include "proto/feature.h"
@@ -57,6 +61,29 @@ dc_cont_adopt(daos_handle_t coh, bool handles, uint64_t session)
 		cont->sessions[0] = s;
 	pthread_mutex_unlock(cont->lock);
 	return rc;
+}
+
+bool
+dc_session_reserve(daos_handle_t coh, uint64_t token, uint32_t seconds,
+		   int ret_fds[SESSION_RESERVE_NR])
+{
+	CONT_PIN(cont, client_default(), coh);
+	uuid_t handles[SESSION_RESERVE_NR];
+	int nr = 0;
+
+	if (cont == NULL)
+		return false;
+	session_uuid(cont->uuid, token, handles[0]);
+	uuid_copy(handles[1], cont->handle);
+	uuid_copy(handles[2], cont->pool->handle);
+	while (nr < SESSION_RESERVE_NR &&
+	       (ret_fds[nr] = agent_hold_reserve(handles[nr], seconds)) >= 0)
+		nr++;
+	if (nr == SESSION_RESERVE_NR)
+		return true;
+	while (nr > 0)
+		close(ret_fds[--nr]);
+	return false;
 }
 
 struct telling {

@@ -28,7 +28,6 @@
 #include "proto/msg.h"
 #include "proto/hold_report.h"
 #include "proto/hold_time.h"
-#include "proto/session.h"
 
 enum {
 	AGENT_VERSION = 1,
@@ -380,24 +379,24 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 	agent__response__free_unpacked(rep, NULL);
 }
 
-void
-dc_session_hold_until(const uuid_t cont, uint64_t session, time_t end)
+int
+agent_hold_reserve(const uuid_t handle, uint32_t seconds)
 {
 	Agent__Request req = AGENT__REQUEST__INIT;
 	Agent__Response *rep = NULL;
 	char path[PATH_MAX];
-	uuid_t uuid;
 	int fd = -1;
 
-	session_uuid(cont, session, uuid);
 	req.version = AGENT_VERSION;
 	req.method = AGENT_HOLD;
-	req.handle = msg_uuid(uuid);
+	req.handle = msg_uuid(handle);
 	if (agent_socket_path(path, sizeof(path)) == 0)
-		(void)agent_exchange(path, &req, HOLD_TIMEOUT_MS, &fd, &rep);
-	if (fd >= 0 && !hold_limit_set(fd, HOLD_TIMES_OFF + end))
-		close(fd);
+		(void)agent_exchange(path, &req, TRY_TIMEOUT_MS, &fd, &rep);
 	agent__response__free_unpacked(rep, NULL);
+	if (fd < 0 || hold_reserve_set(fd, seconds))
+		return fd;
+	close(fd);
+	return -1;
 }
 
 static void

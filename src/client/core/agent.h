@@ -31,6 +31,9 @@ Mgmt__AttachInfoRep *agent_attach_info_fresh(const char *system);
 /* Calls fn for each interface that this process may use, and for none if the agent does not say. */
 void agent_interfaces(void (*fn)(void *arg, const char *name, const char *domain), void *arg);
 
+/* Return the descriptor of a new reserve (proto/hold_time.h), or -1. */
+int agent_hold_reserve(const uuid_t handle, uint32_t seconds);
+
 /* Holds that the agent of this node watches. */
 extern const struct hold_ops agent_hold_ops;
 

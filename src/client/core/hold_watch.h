@@ -6,7 +6,6 @@
 #define CLIENT_HOLD_WATCH_H
 
 #include <stdint.h>
-#include <time.h>
 
 #include <daos_types.h>
 
@@ -17,10 +16,12 @@ __attribute__((visibility("default"))) void dc_holds_watch(bool (*fn)(const void
 /* Return the hold of a session of this process, as fn has got it; or NULL. */
 __attribute__((visibility("default"))) const void *dc_session_hold(daos_handle_t coh,
 								   uint64_t token);
-/* Hold a session of this node until that second, or until this process ends. It needs no
- * daos_init(). */
-__attribute__((visibility("default"))) void dc_session_hold_until(const uuid_t cont,
-								  uint64_t session, time_t end);
+/* Take reserves (proto/hold_time.h) of a session, and of the two handles that it depends on. The
+ * caller closes the descriptors. False: the agent has not given them. */
+enum { SESSION_RESERVE_NR = 3 };
+__attribute__((visibility("default"))) bool dc_session_reserve(daos_handle_t coh, uint64_t token,
+							       uint32_t seconds,
+							       int ret_fds[SESSION_RESERVE_NR]);
 /* Has this process gone on without a hold, because the agent did not answer? */
 __attribute__((visibility("default"))) bool dc_holds_missed(void);
 

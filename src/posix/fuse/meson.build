@@ -4,7 +4,7 @@ dfuse_cold_files = files(
   'ending.c', 'start/kernel_features.c', 'loss.c', 'start/mount.c', 'place.c', 'pressure.c', 'snapshots/catalog.c', 'snapshots/dirs.c',
   'snapshots/listing.c', 'snapshots/permit.c', 'start/inherited.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   'takeover/crash.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c', 'takeover/save.c',
-  'takeover/locks.c', 'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'usage.c')
+  'takeover/locks.c', 'takeover/reserve.c', 'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'usage.c')
 dfuse_warm_files = files(
   'admit.c', 'atime.c', 'bypass/appends.c', 'bypass/bypass.c', 'bypass/files.c', 'bypass/killed.c', 'bypass/memory.c', 'bypass/names.c',
   'bypass/open.c', 'cache.c', 'callers/caller.c', 'callers/charge.c', 'callers/charge_job.c', 'callers/idmap.c', 'calls.c', 'delay.c',

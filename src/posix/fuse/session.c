@@ -346,7 +346,8 @@ sessions_maintain(struct dfuse *d)
 	}
 	dfuse_unlock(d);
 	for (uint32_t i = 0; i < nr; i++) {
-		session_lost(vols[i], sessions[i], true);
+		if (!session_lost(vols[i], sessions[i], true))
+			session_reserve(vols[i], sessions[i]); /* if the agent was slow */
 		volume_put(vols[i]);
 	}
 }

@@ -38,6 +38,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/time_units.h"
 #include "client/core/hold.h"
 #include "proto/hold_report.h"
 #include "proto/hold_time.h"
@@ -57,7 +58,8 @@ enum {
 
 struct held {
 	uuid_t handle;
-	int fd; /* the agent's own descriptor, without a lock */
+	int fd;           /* the agent's own descriptor, without a lock */
+	uint64_t left_ms; /* since when the file has had only reserves, or 0 */
 };
 
 struct holds {
@@ -113,8 +115,8 @@ held_get_locked(struct holds *holds, const uuid_t handle)
 	}
 	memmove(holds->held + pos + 1, holds->held + pos,
 		(holds->held_nr - pos) * sizeof(*holds->held));
+	holds->held[pos] = (struct held){.fd = fd};
 	uuid_copy(holds->held[pos].handle, handle);
-	holds->held[pos].fd = fd;
 	holds->held_nr++;
 	holds->changed = true;
 	return fd;
@@ -222,16 +224,39 @@ holds_use(struct holds *holds, const uuid_t handle, uint32_t method)
 	return rc;
 }
 
+static uint64_t
+now_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return now.tv_sec * 1000ULL + now.tv_nsec / MS_NS;
+}
+
+/* A reserve does not extend the time limit of a process that still exists. */
+static bool
+is_held_or_reserved(struct held *h)
+{
+	if (is_held(h->fd)) {
+		h->left_ms = 0;
+		return true;
+	}
+	if (h->left_ms == 0)
+		h->left_ms = now_ms();
+	return !is_locked(h->fd, HOLD_TIMES_OFF, 1) &&
+	       is_locked(h->fd, HOLD_RESERVE_OFF + (off_t)((now_ms() - h->left_ms) / 1000), 1);
+}
+
 static void
 sweep_locked(struct holds *holds)
 {
 	uint32_t kept = 0;
 
 	for (uint32_t i = 0; i < holds->held_nr; i++) {
-		const struct held *h = &holds->held[i];
+		struct held *h = &holds->held[i];
 		char name[UUID_STR_LEN];
 
-		if (is_held(h->fd)) {
+		if (is_held_or_reserved(h)) {
 			holds->held[kept++] = *h;
 			continue;
 		}

@@ -114,6 +114,38 @@ test_time_limit(void **state)
 	holds_close(holds);
 }
 
+static int
+reserve(struct holds *holds, const uuid_t handle, off_t seconds)
+{
+	const int fd = holds_take(holds, handle, &last_number);
+
+	assert_true(hold_reserve_set(fd, seconds));
+	return fd;
+}
+
+static void
+test_reserve(void **state)
+{
+	struct holds *holds = opened();
+	uint8_t *a = take(holds, first), *b = take(holds, second);
+	const int limited = holds_take(holds, third, &last_number);
+	const int fds[] = {reserve(holds, first, 1000), reserve(holds, second, 1),
+			   reserve(holds, third, 1000)};
+
+	lock_until(limited, HOLD_TIMES_OFF + time(NULL) - 1);
+	munmap(a, 1);
+	munmap(b, 1);
+	assert_true(holds_changed(holds)); /* the seconds count from here */
+	sleep(1);
+	expect(holds, "1");
+	close(fds[0]);
+	expect(holds, "");
+	close(fds[1]);
+	close(fds[2]);
+	close(limited);
+	holds_close(holds);
+}
+
 static void
 test_restart(void **state)
 {
@@ -311,15 +343,11 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_last_mapping),
-	    cmocka_unit_test(test_time_limit),
-	    cmocka_unit_test(test_restart),
-	    cmocka_unit_test(test_file_deleted),
-	    cmocka_unit_test(test_directory_of_others),
-	    cmocka_unit_test(test_few_descriptors),
-	    cmocka_unit_test(test_shared_connection),
-	    cmocka_unit_test(test_ended_holds),
-	    cmocka_unit_test(test_nothing_left),
+	    cmocka_unit_test(test_last_mapping),    cmocka_unit_test(test_time_limit),
+	    cmocka_unit_test(test_reserve),         cmocka_unit_test(test_restart),
+	    cmocka_unit_test(test_file_deleted),    cmocka_unit_test(test_directory_of_others),
+	    cmocka_unit_test(test_few_descriptors), cmocka_unit_test(test_shared_connection),
+	    cmocka_unit_test(test_ended_holds),     cmocka_unit_test(test_nothing_left),
 	};
 
 	return cmocka_run_group_tests(tests, setup, NULL);

@@ -4,8 +4,9 @@
 
 default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump takeover_agent_restart
-full_tests takeover_hidden_effects takeover_slow takeover_overloaded takeover_contested_locks takeover_given_up_lock
+full_tests takeover_hidden_effects takeover_slow takeover_late_keeper takeover_overloaded takeover_contested_locks takeover_given_up_lock
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
+full_tests takeover_answered takeover_read_only
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
 
@@ -92,20 +93,16 @@ takeover_locks() { # locks and their waiters go on, and a replacement keeps the 
 	daos container destroy tank locks
 }
 
-has_holder_but() { pgrep -f "^dfuse-locks $m" | grep -vxF "${1:-none}"; }
 slow_crash() { # slow_crash COMMAND...: it runs while the successor stands still. Then the holder of a lock writes.
-	local keeper holder
+	local keeper
 	rm -f go
 	(exec 7>"$m/locked" && flock 7 && mkfifo go && read -r <go && echo late >&7) &
 	eventually test -p go
 	signal_engines STOP
 	for _ in $(seq "${deaths:-1}"); do
-		keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
-		holder=$(pgrep -f "^dfuse-locks $m" || :)
+		keeper=$(eventually pgrep -P "$(server)" -x dfuse-keeper)
 		kill -KILL "$(server)"
 		eventually serves "$keeper"
-		eventually has_holder_but "$holder"
-		[ -z "$holder" ] || { sleep 1 && kill -KILL "$holder"; }
 	done
 	kill -STOP "$keeper"
 	signal_engines CONT
@@ -120,12 +117,67 @@ takeover_slow() { # locks wait for a successor for longer than the service keeps
 	slow_crash not flock -w 6 "$m.other/locked" true
 	wait $!
 	[ "$(cat "$m.other/locked")" = late ]
-	sleep 1 # the last takeover starts a round of the agent, which must not meet the next death
-	deaths=2 slow_crash not flock -w 6 "$m.other/locked" true # each keeper starts a holder of its own
+	deaths=2 slow_crash not flock -w 6 "$m.other/locked" true
 	wait $!
 	slow_crash flock -w 60 "$m.other/locked" true
 	not wait $!
 	[ ! -s "$m.other/locked" ]
+	unmount "$m.other"
+	unmount "$m"
+}
+
+late_keeper() { # late_keeper COMMAND...: it runs after a crash, before the keeper does
+	local keeper
+	keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
+	kill -STOP "$keeper"
+	kill -KILL "$(server)"
+	"$@" 7>&- 8>&-
+	kill -CONT "$keeper"
+	eventually stat -f -c '' "$m"
+}
+takeover_late_keeper() { # locks need no process that runs, also in a linked container
+	mount_at unhurried
+	daos container create --type=POSIX --path "$m/link" tank unhurried_link
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont unhurried
+	mkfifo resume
+	(exec 7>"$m/locked" 8>"$m/link/locked" && flock 7 && flock 8 && touch holding && read -r <resume && echo late >&7 && echo late >&8) &
+	eventually test -e holding
+	late_keeper not flock -w 6 "$m.other/locked" true
+	replace
+	late_keeper not flock -w 6 "$m.other/link/locked" true
+	late_keeper not flock -w 6 "$m.other/link/locked" true
+	echo >resume
+	wait $!
+	[ "$(flock -w 60 "$m.other/link/locked" cat "$m.other"/{,link/}locked | xargs)" = "late late" ]
+	unmount "$m.other"
+	unmount "$m"
+	eventually daos container destroy tank unhurried_link
+	rm resume holding
+}
+
+takeover_read_only() { # a read-only mount weakens its lock, also at once after a takeover
+	local action
+	mount_at reading --read-only
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont reading
+	for action in true replace crash; do
+		echo text >"$m.other/$action"
+		exec 7<"$m/$action"
+		flock 7
+		"$action"
+		not flock -n -s "$m.other/$action" true
+		flock -n -s 7
+		flock -n -s "$m.other/$action" true
+		not flock -n "$m.other/$action" true
+		"$action"
+		flock -n 7
+		not flock -n -s "$m.other/$action" true
+		"$action"
+		flock -n -s 7
+		exec 7<&-
+		flock -w 60 "$m.other/$action" true
+	done
 	unmount "$m.other"
 	unmount "$m"
 }
@@ -517,6 +569,37 @@ takeover_old_kernel() { # without resending, a replacement fails no call, and a 
 	done
 	touch stop
 	wait $!
+	unmount "$m"
+}
+
+takeover_answered() { # without resending, a request that dfuse has answered just before its death is not served again
+	local keeper
+	gcc -Wall -Werror -shared -fPIC -o refusing.so "$root/tests/cluster/programs/last_refusal.c" -ldl
+	DAOS_TEST_KERNEL=6.8 REFUSAL_ARMED=$PWD/refusal LD_PRELOAD=$PWD/refusing.so mount_at answered
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont answered
+	keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
+	kill -STOP "$keeper"
+	python3 - "$m" "$keeper" <<-'PY'
+		import fcntl, os, signal, sys
+		other = open(sys.argv[1] + ".other/locked", "w")
+		fcntl.lockf(other, fcntl.LOCK_EX)
+		own = open(sys.argv[1] + "/locked", "w")
+		open("refusal", "w").close()
+		try:
+		    fcntl.lockf(own, fcntl.LOCK_EX | fcntl.LOCK_NB)
+		    sys.exit("two nodes have the lock")
+		except BlockingIOError:
+		    fcntl.lockf(other, fcntl.LOCK_UN)
+		os.kill(int(sys.argv[2]), signal.SIGCONT)
+		for _ in range(20):
+		    os.statvfs(sys.argv[1])
+		    os.fsync(own)
+		    fcntl.lockf(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+		    fcntl.lockf(other, fcntl.LOCK_UN)
+	PY
+	serves "$keeper"
+	unmount "$m.other"
 	unmount "$m"
 }
 

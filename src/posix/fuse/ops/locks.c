@@ -744,6 +744,8 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 	if (rc == 0 &&
 	    session != h->node->vol->lock_session) /* before the libraries use the new one */
 		session_lost(h->node->vol, h->node->vol->lock_session, false);
+	if (rc == 0 && session != 0 && session != h->node->vol->saved->lock_session)
+		session_reserve(h->node->vol, session);
 	if (rc == 0)
 		rc = locks_enter(h->node, &locks);
 	if (rc != 0)

@@ -13,7 +13,7 @@
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 
-#define STATE_VARIABLE "DFUSE_TAKEOVER" /* ROLE,DESCRIPTOR */
+#define STATE_VARIABLE "DFUSE_TAKEOVER" /* ROLE,STATE,RESERVES: the last two are descriptors */
 #define OWN_PROGRAM    "/proc/self/exe"
 
 enum {
@@ -98,7 +98,7 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	}
 	preload_drop(argv);
 	conf->role = strtol(text, &comma, 10) == ROLE_TRIAL ? ROLE_TRIAL : ROLE_SUCCESSOR;
-	rc = *comma == ',' ? state_attach((int)strtol(comma + 1, NULL, 10)) : EBADF;
+	rc = *comma == ',' ? state_attach((int)strtol(comma + 1, &comma, 10)) : EBADF;
 	if (rc == EPROTO) {
 		snprintf(state_get()->reason, REASON_BYTES,
 			 "the two releases keep their state in different formats, so the mount has "
@@ -113,6 +113,8 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	prctl(PR_SET_NAME, "dfuse");
 	if (conf->role == ROLE_SUCCESSOR) {
 		fcntl(state_get()->device_fd, F_SETFD, FD_CLOEXEC);
+		if (*comma == ',')
+			reserves_attach((int)strtol(comma + 1, NULL, 10));
 		supervision_begin();
 		if (!state_adopt())
 			return start_fail(
@@ -123,7 +125,8 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 
 /* --- successors --- */
 
-/* Keep only the standard descriptors, the state and the device: now, or from the next exec on. */
+/* Keep only the standard descriptors, the state, the device and the reserves: now, or from the next
+ * exec on. */
 static void
 descriptors_limit(bool now)
 {
@@ -135,7 +138,8 @@ descriptors_limit(bool now)
 	while ((e = readdir(dir)) != NULL) {
 		int fd = (int)strtol(e->d_name, NULL, 10);
 
-		if (fd <= STDERR_FILENO || fd == state_fd() || fd == state_get()->device_fd)
+		if (fd <= STDERR_FILENO || fd == state_fd() || fd == state_get()->device_fd ||
+		    fd == reserves_socket())
 			fcntl(fd, F_SETFD, 0);
 		else if (!now)
 			fcntl(fd, F_SETFD, FD_CLOEXEC);
@@ -150,6 +154,7 @@ descriptors_close(void)
 {
 	descriptors_limit(true);
 	close(state_fd());
+	close(reserves_socket());
 	close(state_get()->device_fd);
 }
 
@@ -162,12 +167,14 @@ command_exec(const char *program)
 void
 successor_exec(const char *program, enum dfuse_role role)
 {
-	char text[32];
+	char text[48];
 
 	descriptors_limit(false);
-	if (role == ROLE_TRIAL)
+	if (role == ROLE_TRIAL) {
 		close(state_get()->device_fd);
-	snprintf(text, sizeof(text), "%d,%d", role, state_fd());
+		close(reserves_socket());
+	}
+	snprintf(text, sizeof(text), "%d,%d,%d", role, state_fd(), reserves_socket());
 	if (setenv(STATE_VARIABLE, text, 1) == 0)
 		command_exec(program);
 	snprintf(state_get()->reason, REASON_BYTES, "cannot run %.300s: %s", program,
@@ -271,9 +278,6 @@ keep(pid_t parent, bool hard)
 	while (next == 0) {
 		if (parent != 0)
 			death_await(parent);
-		/* A supervisor keeps the holds that it was sent. A standby may be killed. */
-		if (state_get()->keeper == getpid() && !(state_get()->clean && is_supervised()))
-			sessions_hold();
 		threads_await(parent);
 		if (!is_needed(hard))
 			return;

@@ -1,23 +1,14 @@
 /* How the locks of programs outlive a dfuse that has died (README.md). */
 #include <stdlib.h>
-#include <string.h>
-#include <sys/statfs.h>
-#include <sys/wait.h>
-#include <time.h>
-#include <unistd.h>
 
 #include <daos/common.h>
 
 #include "client/cont/adopt.h"
-#include "client/core/hold_watch.h"
 #include "posix/fuse/ops/ops.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
-enum {
-	HOLD_S = 20,    /* for a successor to copy the locks */
-	RETRY_MS = 100, /* while the agent is slow */
-};
+enum { RETRY_MS = 100 }; /* while the agent is slow */
 
 /* --- the records --- */
 
@@ -43,37 +34,6 @@ lock_record(struct saved_lock *former, const struct saved_lock *lock)
 	}
 	s->head.local = s;
 	return s;
-}
-
-/* --- between the death and the successor --- */
-
-/* What has killed a successor may have killed the earlier holder too. The time counts from the
- * first death. */
-void
-sessions_hold(void)
-{
-	const struct state *state = state_get();
-	const time_t past_s =
-	    state->failure_nr == 0 ? 0 : (time_t)((dfuse_now_ns() - state->failing_ns) / SECOND_NS);
-	const pid_t pid = past_s < HOLD_S ? fork() : -1;
-	struct statfs unused;
-
-	if (pid > 0)
-		waitpid(pid, NULL, 0);
-	if (pid != 0)
-		return;
-	if (fork() != 0 || !state_bounds_are_sound() || record_next(NULL, RECORD_LOCK) == NULL)
-		_exit(0);
-	title_set("dfuse-locks");
-	descriptors_close(); /* without the device, the last call ends with the mount */
-	for (const struct saved_volume *s = NULL; (s = record_next(s, RECORD_VOLUME)) != NULL;) {
-		uuid_t cont;
-
-		if (s->lock_session != 0 && uuid_parse(s->cont_uuid, cont) == 0)
-			dc_session_hold_until(cont, s->lock_session, time(NULL) + HOLD_S - past_s);
-	}
-	statfs(state->mountpoint, &unused);
-	_exit(0);
 }
 
 /* --- in the successor --- */
@@ -159,7 +119,7 @@ held_list(struct volume *vol, struct held *v)
 static int
 session_await(const struct volume *vol, uint64_t *ret_session)
 {
-	const uint64_t until_ns = dfuse_now_ns() + HOLD_S * SECOND_NS;
+	const uint64_t until_ns = dfuse_now_ns() + RESERVE_S * SECOND_NS;
 	int rc;
 
 	while ((rc = dc_session_get(vol->coh, ret_session)) == -DER_AGAIN &&
@@ -206,6 +166,7 @@ locks_move(struct volume *vol, uint64_t former)
 	if (v != NULL && session_await(vol, &session) == 0 &&
 	    held_copy(v, held_list(vol, v), session) == 0 &&
 	    dc_cont_silence(vol->coh, former, &silent_ms) == 0 && silent_ms != DC_CLIENT_ENDED) {
+		session_reserve(vol, session);
 		for (const struct held *h = v; h < v + nr; h++)
 			if (h->lock != NULL)
 				fh_record(h->lock->fh)->session = h->lock->session = session;
@@ -232,6 +193,8 @@ sessions_resume(struct dfuse *d)
 			dc_session_fence(vol->coh, former, true);
 		}
 		vol->lock_session = vol->saved->lock_session;
+		session_reserve(vol, vol->lock_session);
 	}
+	reserves_resumed();
 	locks_sift(d);
 }

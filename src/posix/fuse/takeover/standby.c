@@ -173,8 +173,6 @@ stand_by(const struct dfuse_conf *conf, const char *name, int listener)
 		const bool warned = is_warned(getpid());
 
 		vacant_nr = server == 0 ? vacant_nr + 1 : 0;
-		if (warned && vacant_nr == 1) /* the locks would not outlast the yielding */
-			sessions_hold();
 		if (vacant_nr > (warned ? YIELD_NR : 0))
 			successor = successor_start(conf) ?: successor;
 		else if (server != 0 && warned && server == successor)
@@ -228,7 +226,7 @@ standby_start(const struct dfuse_conf *conf, const int *inherited)
 		return start_fail("the dfuse of %s has not shared its mount", conf->mountpoint);
 	listener = out_of_the_way(listener, fds[STATE_IDX]);
 	for (int i = HOLDS_IDX; i < nr; i++)
-		(void)out_of_the_way(fds[i], fds[STATE_IDX]);
+		reserves_attach(out_of_the_way(fds[i], fds[STATE_IDX]));
 	if (mount_attach(conf, fds) != 0)
 		return 1;
 	if (fds[DEVICE_IDX] != state_get()->device_fd)

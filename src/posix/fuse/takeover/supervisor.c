@@ -3,7 +3,8 @@
  *
  * 1. The supervisor sends one byte. With the device and the state, this dfuse acts as the keeper of
  *    a dead one. Otherwise it mounts.
- * 2. A dfuse that begins to serve sends S, with the device, the state, and its keeper's holds.
+ * 2. A dfuse that begins to serve sends S, with the device, the state, its keeper's holds, and the
+ *    socket of the reserves.
  * 3. dfuse --replace runs no trial. The old dfuse answers it, sends L with the holds of its
  *    sessions too, records that the state is clean, and ends the socket. Only then does the
  *    supervisor start the successor, or let the container end.
@@ -29,7 +30,7 @@
 
 enum {
 	FD_MAX = PASSED_FD_MAX,
-	HOLD_MAX = FD_MAX - HOLDS_IDX,
+	HOLD_MAX = FD_MAX - HOLDS_IDX - 1, /* one is the socket of the reserves */
 	POLL_MS = 5,
 	THREADS_WAIT_MS = 1000,
 };
@@ -171,6 +172,8 @@ hold_note(const void *hold, int fd)
 		holds.incomplete = true;
 	}
 	pthread_mutex_unlock(&holds.lock);
+	if (fd < 0)
+		reserve_drop(hold);
 	return is_only_keeper;
 }
 
@@ -220,26 +223,37 @@ supervision_sessions_begin(void)
 /* --- messages --- */
 
 bool
-descriptors_send(int socket, enum supervisor_news news)
+message_send(int socket, const void *body, size_t bytes, const int *fds, size_t nr)
 {
-	int fds[FD_MAX] = {[DEVICE_IDX] = state_get()->device_fd, [STATE_IDX] = state_fd()};
 	union control control = {.bytes = {0}};
-	char letter = (char)news;
-	struct iovec iov = {.iov_base = &letter, .iov_len = 1};
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control};
-	size_t nr = HOLDS_IDX;
-	bool sent;
+	struct iovec iov = {.iov_base = (void *)body, .iov_len = bytes};
+	const struct msghdr msg = {.msg_iov = &iov,
+				   .msg_iovlen = 1,
+				   .msg_control = &control,
+				   .msg_controllen = CMSG_SPACE(nr * sizeof(int))};
 
-	pthread_mutex_lock(&holds.lock);
-	for (uint32_t i = 0; i < holds.nr; i++)
-		if (holds.v[i].lasting || news == NEWS_LEAVING)
-			fds[nr++] = holds.v[i].fd;
 	control.header = (struct cmsghdr){.cmsg_level = SOL_SOCKET,
 					  .cmsg_type = SCM_RIGHTS,
 					  .cmsg_len = CMSG_LEN(nr * sizeof(int))};
 	memcpy(CMSG_DATA(&control.header), fds, nr * sizeof(int));
-	msg.msg_controllen = CMSG_SPACE(nr * sizeof(int));
-	sent = sendmsg(socket, &msg, MSG_NOSIGNAL) == 1 && !holds.incomplete;
+	return sendmsg(socket, &msg, MSG_NOSIGNAL) == (ssize_t)bytes;
+}
+
+bool
+descriptors_send(int socket, enum supervisor_news news)
+{
+	int fds[FD_MAX] = {[DEVICE_IDX] = state_get()->device_fd, [STATE_IDX] = state_fd()};
+	const char letter = (char)news;
+	size_t nr = HOLDS_IDX;
+	bool sent;
+
+	if (reserves_socket() >= 0)
+		fds[nr++] = reserves_socket();
+	pthread_mutex_lock(&holds.lock);
+	for (uint32_t i = 0; i < holds.nr; i++)
+		if (holds.v[i].lasting || news == NEWS_LEAVING)
+			fds[nr++] = holds.v[i].fd;
+	sent = message_send(socket, &letter, 1, fds, nr) && !holds.incomplete;
 	pthread_mutex_unlock(&holds.lock);
 	return sent;
 }

@@ -37,11 +37,26 @@ int node_synced(struct node *n, uint64_t began_ns);
 /* Return a record of the lock, or NULL. It is `former` if that says the same and has no `local`.
  * The result has one. */
 struct saved_lock *lock_record(struct saved_lock *former, const struct saved_lock *lock);
-/* Have a process keep the sessions of a dead dfuse open, until a successor serves or for 20 s. */
-void sessions_hold(void);
 /* Once the nodes are resumed: leave records only of the locks that go on, and mark the handles of
  * the others. */
 void sessions_resume(struct dfuse *d);
+
+/* --- reserve.c --- */
+
+enum { RESERVE_S = 20 }; /* for a successor to copy the locks */
+
+/* Return the socket that keeps the reserves, or -1. */
+int reserves_socket(void);
+/* Use a predecessor's socket, if fd is a socket. */
+void reserves_attach(int fd);
+/* Call before the keeper is forked. */
+void reserves_begin(const struct dfuse *d);
+/* Have the session outlive this process, if the agent answers. Call before it gets a lock. */
+void session_reserve(const struct volume *vol, uint64_t session);
+/* Note the end of a hold, which may be that of a session. */
+void reserve_drop(const void *hold);
+/* End the reserves of the predecessors. */
+void reserves_resumed(void);
 
 /* --- resume.c --- */
 
@@ -56,6 +71,8 @@ int resumed_admit(struct dfuse *d, const struct fuse_in_header *in);
 ssize_t journal_read(uint32_t thread_idx, void *buf, size_t bytes);
 /* Record a request in the journal. NULL: the request needs no answer, or the state is full. */
 struct saved_request *journal_begin(const struct fuse_in_header *in);
+/* Call before an answer is sent. code is 0 or a negative errno value. */
+void journal_answer(uint64_t unique, int code);
 void journal_end(uint64_t unique);
 /* Return the requests that this process has begun and not answered. */
 uint32_t journal_nr(void);
@@ -134,11 +151,13 @@ bool supervisor_tell(enum supervisor_news news);
  * there is no supervisor. */
 bool supervisor_takes_over(void);
 
-/* What standby.c shares with it: supervision_begin() for any dfuse; the message of
- * supervisor_tell(); and receiving that. The last returns the number of descriptors, or -1. */
+/* What standby.c and reserve.c share with it: supervision_begin() for any dfuse; the message of
+ * supervisor_tell(); any other; and receiving the former. The last returns the number of
+ * descriptors, or -1. */
 enum { DEVICE_IDX, STATE_IDX, HOLDS_IDX, PASSED_FD_MAX = 253 /* of one message */ };
 void state_claim(void);
 bool descriptors_send(int socket, enum supervisor_news news);
+bool message_send(int socket, const void *body, size_t bytes, const int *fds, size_t nr);
 int descriptors_receive(int socket, int fds[PASSED_FD_MAX], int most_nr);
 /* Make the received mount this process's own. It replaces the descriptor that has the number by
  * which the state names the device. Returns 0, or 1 after printing the error. */
