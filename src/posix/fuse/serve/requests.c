@@ -24,6 +24,7 @@ enum {
 static void
 reply_raw(const struct fuse_in_header *in, int err)
 {
+	journal_answer(in->unique, -err);
 	device_send(in->unique, -err, NULL, 0);
 	journal_end(in->unique);
 }
@@ -203,6 +204,7 @@ insisting_watch(struct job *job, uint64_t now_ns)
 	request_pin(d, job->in, true);
 	job->left_behind = true;
 	d->late_change_nr += job->admission.under_lock;
+	journal_answer(job->in->unique, -EINTR);
 	device_send(job->in->unique, -EINTR, NULL, 0);
 	return false;
 }
@@ -371,6 +373,8 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 			   job->request_nr == dc_thread_request_nr());
 		job_insist(job);
 	}
+	if (out->unique != 0)
+		journal_answer(out->unique, out->error);
 	ANSWER_LEAVES((struct dfuse *)userdata);
 	len = device_write(fd, iov, nr);
 	err = errno;

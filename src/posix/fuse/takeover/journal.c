@@ -39,6 +39,15 @@ needs_answer(uint32_t opcode)
 	       opcode != FUSE_INTERRUPT && opcode != FUSE_INIT;
 }
 
+/* Nobody would hear of a failed release, and a replacement leaves those that wait for locks. The
+ * state may still have a lock that a request has given up. */
+static bool
+is_replayed(uint32_t opcode)
+{
+	return opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR || opcode == FUSE_SETLKW ||
+	       opcode == FUSE_SETLK || opcode == FUSE_FLUSH;
+}
+
 static void **
 link_of_locked(uint64_t unique)
 {
@@ -97,6 +106,24 @@ journal_begin(const struct fuse_in_header *in)
 	return s;
 }
 
+/* Only a kernel that resends tells a successor which requests it still waits for. */
+void
+journal_answer(uint64_t unique, int code)
+{
+	struct saved_request *s;
+
+	if (state_get()->resends)
+		return;
+	pthread_mutex_lock(&bucket_of(unique)->lock);
+	s = *link_of_locked(unique);
+	if (s != NULL && is_replayed(s->request.in.opcode)) {
+		s->intent.answer_code = code;
+		atomic_signal_fence(memory_order_seq_cst);
+		s->intent.is_answered = true;
+	}
+	pthread_mutex_unlock(&bucket_of(unique)->lock);
+}
+
 void
 journal_end(uint64_t unique)
 {
@@ -129,15 +156,6 @@ device_send(uint64_t unique, int code, const void *body, size_t bytes)
 	return device_write(state_get()->device_fd, iov, 2) >= 0;
 }
 
-/* Nobody would hear of a failed release, and a replacement leaves those that wait for locks. The
- * state may still have a lock that a request has given up. */
-static bool
-is_replayed(uint32_t opcode)
-{
-	return opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR || opcode == FUSE_SETLKW ||
-	       opcode == FUSE_SETLK || opcode == FUSE_FLUSH;
-}
-
 void
 journal_resume(void)
 {
@@ -148,8 +166,9 @@ journal_resume(void)
 		const struct fuse_in_header *in = &s->request.in;
 
 		if (state->resends ? state->start_nr - s->start_nr > STARTS_MAX
-				   : !is_replayed(in->opcode)) {
-			device_send(in->unique, -EIO, NULL, 0);
+				   : !is_replayed(in->opcode) || s->intent.is_answered) {
+			device_send(in->unique,
+				    s->intent.is_answered ? s->intent.answer_code : -EIO, NULL, 0);
 			record_free(s);
 			continue;
 		}

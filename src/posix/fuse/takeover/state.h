@@ -137,7 +137,9 @@ struct intent {
 	daos_off_t off;    /* of an append */
 	uint64_t fh;       /* that it has opened */
 	bool noted;
-	bool delayed; /* the append may have joined delayed writes */
+	bool delayed;     /* the append may have joined delayed writes */
+	bool is_answered; /* the kernel may have got answer_code */
+	int32_t answer_code;
 	struct dc_receipt receipt;
 };
 
@@ -177,6 +179,7 @@ struct state {
 };
 
 static_assert(offsetof(struct saved_volume, dir) == 56, "the state needs a new version");
+static_assert(offsetof(struct intent, receipt) == 40, "the state needs a new version");
 static_assert(sizeof(struct dfs_range_lock) == 24, "the state needs a new version");
 
 /* Return the state of this process. */
