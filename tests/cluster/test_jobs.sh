@@ -6,7 +6,7 @@ default_tests modules job_nodes launch_on_nodes clean_up_forms
 full_tests launch_options launch_two_users job_hooks
 default_tests script_of_the_manual example_job example_programs
 full_tests job_array
-full_tests job_hooks_busy
+full_tests job_hooks_busy job_hooks_requeued
 mountless_tests job_nodes
 
 pool=jobs-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
@@ -238,10 +238,13 @@ job_array() { # the tasks of one user on one node
 	not flock -n "$dir/log" true
 	local serving=2 other=3
 	task_processes 2 | xargs -I{} cat /proc/{}/comm | grep -x dfuse || serving=3 other=2
-	task_processes $other | xargs kill -STOP # the locks must not depend on how soon its standby runs
-	eventually killed $serving
-	sleep 1
-	task_processes $other | xargs kill -CONT
+	( # the locks do not depend on how soon the standby runs
+		exec 5>&-
+		task_processes $other | xargs kill -STOP
+		eventually killed $serving
+		sleep 1
+		task_processes $other | xargs kill -CONT
+	)
 	echo two >&5
 	not flock -n "$dir/log" true
 	exec 5>&-
@@ -474,6 +477,26 @@ job_hooks() {
 	refuses "not a job id" prologue ../7 "$user1"
 	refuses "only root" as_user daos-epilogue.sh 7 "$user2"
 	refuses "writable by nobody else" daos-prologue.sh --state-dir "$home1" 7 "$user1"
+}
+
+job_hooks_requeued() { # PBS runs a job again under its id, while the user's other job has kept its mounts on the node
+	hooks_begin
+	local run dir=/tmp/$pool/one
+	prologue "9.$pool" "$user1"
+	for run in 1 2 3; do
+		prologue "10.$pool" "$user1"
+		in_job "10.$pool" "$user1" launch-dfuse.sh "$pool:one" --thread-count=$((run < 3 ? 2 : 3))
+		refuses "by this job" in_job "10.$pool" "$user1" launch-dfuse.sh "$pool:one"
+		in_job "10.$pool" "$user1" env PBS_JOBCOOKIE=$run start-dfuse.sh -m "$home1/own" --pool "$pool" --cont one
+		refuses "by this job" in_job "10.$pool" "$user1" env PBS_JOBCOOKIE=$run start-dfuse.sh -m "$home1/own" --pool "$pool" --cont one
+		as_user sh -c 'echo "$1" >>"$2/runs"' - $run "$dir"
+		[ $run = 3 ] || epilogue "10.$pool" "$user1"
+	done
+	[ "$(as_user xargs -a "$home1/own/runs")" = "1 2 3" ]
+	in_job "10.$pool" "$user1" clean-dfuse.sh "$pool:one" "$home1/own"
+	[ -z "$(mounts_below "/tmp/$pool")$(mounts_below "$home1")" ]
+	epilogue "10.$pool" "$user1"
+	epilogue "9.$pool" "$user1"
 }
 
 job_hooks_busy() { # the job leaves a mount in use and a mount whose dfuse was killed

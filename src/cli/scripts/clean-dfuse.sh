@@ -110,7 +110,10 @@ unmount() {
 	for proc in "${theirs[@]}"; do
 		[[ -z $(job_task) || ( ${#ours[@]} = 0 && -z $(variable_of "$proc" DAOS_JOB_TASK) ) ]] || { leave "$1"; return; }
 	done
-	[ $keep = 0 ] || return 0
+	if [ $keep = 1 ]; then # the signal stays pending in these processes, which shows that their job has ended
+		for proc in "${ours[@]}"; do ! grep -qszxF -e --job -e dfuse-standby "$proc/cmdline" || kill -TERM "${proc#/proc/}"; done 2>/dev/null
+		return 0
+	fi
 	err=$(LC_ALL=C fusermount3 -u "$1" 2>&1) || { [[ $err = *busy* ]] && err=$(unmount_busy "$1"); } ||
 		{ complain "cannot unmount $1: $err"; return; }
 	for proc in $procs; do

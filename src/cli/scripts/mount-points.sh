@@ -122,6 +122,15 @@ runs() {
 	[ -z "$script" ]
 }
 
+# is_of_this_run /proc/PID: is that dfuse or standby of this job, and not of its run before PBS requeued it?
+# Each run has a cookie of its own, and the epilogue leaves SIGTERM pending. A keeper would consume that signal.
+is_of_this_run() {
+	local cookie pending
+	[[ $(variable_of "$1" DAOS_JOB_TASK) = "$(job_task)" && $(<"$1/comm") != dfuse-keeper ]] || return 1
+	cookie=$(variable_of "$1" PBS_JOBCOOKIE) pending=$(sed -n 's/^ShdPnd:\s*//p' "$1/status")
+	[[ -z $cookie || $cookie = "${PBS_JOBCOOKIE:-$cookie}" ]] && (((16#${pending:-0} & 1 << 14) == 0))
+} 2>/dev/null
+
 # own_dfuse_processes DIR: print the caller's own dfuse processes of DIR in this mount namespace.
 own_dfuse_processes() {
 	local proc

@@ -75,15 +75,16 @@ export DAOS_JOB_TASK DAOS_MOUNT_OPTIONS
 join() { # the mount of the user's other jobs
 	local options name proc
 	options=$(variable_of "$1" DAOS_MOUNT_OPTIONS)
-	if [ "$options" != "$DAOS_MOUNT_OPTIONS" ]; then
+	if [[ $options != "$DAOS_MOUNT_OPTIONS" || " ${rest[*]} " != *" --job "* ]]; then
 		mount_users "$dir"
+		[[ ${#theirs[@]} = 0 || $options != "$DAOS_MOUNT_OPTIONS" ]] ||
+			die "$dir is mounted already for another job; to share it, give --job in all of them"
 		[ ${#theirs[@]} = 0 ] ||
 			die "$dir is mounted already for another job, with other options (${options:-unknown}); give the same, or $elsewhere"
-		exec 9>&- # only killed jobs have the mount
+		exec 9>&- # only killed jobs and earlier runs have the mount
 		"$bin/clean-dfuse.sh" --here "$real" && exec "$0" "${given[@]}"
 		exit 1
 	fi
-	[[ " ${rest[*]} " = *" --job "* ]] || die "$dir is mounted already for another job; to share it, give --job in all of them"
 	DFUSE_STANDBY=$$-$RANDOM$RANDOM "$bin/dfuse" "${arguments[@]}" 9>&- || exit 1
 	for proc in $(own_dfuse_processes "$dir"); do # the new standby, and the dfuse of a job that has been alone
 		read -r name <"$proc/comm"
@@ -97,7 +98,9 @@ if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 		die "$dir is mounted already by user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); $elsewhere"
 	[[ -n $DAOS_JOB_TASK && $entry = *" fuse.daos "* ]] || die "$dir is mounted already; fusermount3 -u unmounts it"
 	mapfile -t servers < <(own_dfuse_processes "$dir")
-	! grep -qszxF "DAOS_JOB_TASK=$DAOS_JOB_TASK" "${servers[@]/%//environ}" </dev/null || die "$dir is mounted already by this job"
+	for proc in $(grep -lszxF "DAOS_JOB_TASK=$DAOS_JOB_TASK" "${servers[@]/%//environ}" </dev/null); do
+		! is_of_this_run "${proc%/*}" || die "$dir is mounted already by this job"
+	done
 	[ ${#servers[@]} = 0 ] || join "${servers[0]}"
 	# The scheduler has killed the last job's dfuse.
 	[[ $(LC_ALL=C stat -f -- "$dir" 2>&1) = *"not connected"* ]] || die "$dir is mounted already; $elsewhere"
