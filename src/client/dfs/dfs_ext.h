@@ -237,6 +237,7 @@ struct dfs_locks {
 	/* The locks that the mount has held so far. A mistake here only costs a request. */
 	const struct dfs_range_lock *old;
 	uint32_t old_nr;
+	uint64_t fenced; /* a session whose locks are removed too, or 0 */
 };
 /* Replace all locks that this mount holds on an open file in a session. wanted is the new one among
  * them, or NULL if locks are only given up. EAGAIN and *ret_other: it conflicts with a lock of

@@ -156,27 +156,28 @@ takeover_late_keeper() { # locks need no process that runs, also in a linked con
 	rm resume holding
 }
 
-takeover_read_only() { # a read-only mount weakens its lock, also at once after a takeover
-	local action
+takeover_read_only() { # a read-only mount weakens its lock, also in the first call that a successor gets
 	mount_at reading --read-only
 	mkdir "$m.other"
 	dfuse -m "$m.other" --pool tank --cont reading
-	for action in true replace crash; do
-		echo text >"$m.other/$action"
-		exec 7<"$m/$action"
-		flock 7
-		"$action"
-		not flock -n -s "$m.other/$action" true
-		flock -n -s 7
-		flock -n -s "$m.other/$action" true
-		not flock -n "$m.other/$action" true
-		"$action"
-		flock -n 7
-		not flock -n -s "$m.other/$action" true
-		"$action"
-		flock -n -s 7
-		exec 7<&-
-		flock -w 60 "$m.other/$action" true
+	echo text >"$m.other/locked"
+	for _ in {1..4}; do
+		python3 - "$m" "$(server)" <<-'PY'
+			import fcntl, os, signal, sys
+			own, other = open(sys.argv[1] + "/locked"), open(sys.argv[1] + ".other/locked")
+			def is_free(kind):
+			    try:
+			        fcntl.flock(other, kind | fcntl.LOCK_NB)
+			    except BlockingIOError:
+			        return False
+			    fcntl.flock(other, fcntl.LOCK_UN)
+			    return True
+			fcntl.flock(own, fcntl.LOCK_EX)
+			assert not is_free(fcntl.LOCK_SH)
+			os.kill(int(sys.argv[2]), signal.SIGKILL)
+			fcntl.flock(own, fcntl.LOCK_SH | fcntl.LOCK_NB)
+			assert is_free(fcntl.LOCK_SH) and not is_free(fcntl.LOCK_EX)
+		PY
 	done
 	unmount "$m.other"
 	unmount "$m"

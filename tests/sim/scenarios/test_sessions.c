@@ -7,10 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/inode/inode.h"
 #include "client/dfs/names/names.h"
 #include "nodes.h"
 #include "proto/leases.h"
 #include "proto/mgmt_defs.h"
+#include "proto/object/lock_defs.h"
 #include "proto/opcodes.h"
 #include "store/dev/mem.h"
 
@@ -607,6 +609,59 @@ late_answer(uint64_t seed)
 	site_close(s);
 }
 
+/* Take shared locks on the first nr bytes, one for each. */
+static int
+bytes_share(struct worker *w, uint64_t session, uint32_t nr, uint64_t fenced)
+{
+	struct dfs_range_lock *v = calloc(nr, sizeof(*v));
+	int rc;
+
+	SC_CHECK(v != NULL);
+	for (uint32_t i = 0; i < nr; i++)
+		v[i] = (struct dfs_range_lock){.first = i, .last = i};
+	rc = dfs_locks_set(w->file, &(struct dfs_locks){session, v, nr, .fenced = fenced}, v, NULL);
+	free(v);
+	return rc;
+}
+
+static size_t
+stored_lock_nr(struct worker *w)
+{
+	struct entry_more more = {
+	    .value_nr = 1,
+	    .values = {{.akey = LOCKS_AKEY, .len = LOCKS_MAX * sizeof(struct lock_record)}},
+	    .fresh = true};
+	struct dfs_entry e;
+
+	more.values[0].buf = malloc(more.values[0].len);
+	OK(inode_read(w->dfs, w->file->inode, DAOS_TX_NONE, &more, &e, NULL));
+	free(more.values[0].buf);
+	return more.values[0].len / sizeof(struct lock_record);
+}
+
+/* Shared locks of ended sessions conflict with no further one, and must not fill the file. */
+static void
+ended_readers(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	uint64_t sessions[NODE_NR];
+	struct worker *w;
+
+	for (uint32_t i = 0; i < NODE_NR; i++) {
+		w = worker_use(s, i);
+		SC_RC(dc_session_get(w->process.coh, &sessions[i]));
+		SC_CHECK(bytes_share(w, sessions[i], LOCKS_MAX / 2, 0) == (i < 2 ? 0 : ENOLCK));
+	}
+	dc_session_abandon(worker_use(s, 0)->process.coh, sessions[0]);
+	w = worker_use(s, 2);
+	OK(bytes_share(w, sessions[2], 10, 0));
+	SC_CHECK(stored_lock_nr(w) == LOCKS_MAX / 2 + 10);
+	SC_RC(dc_session_fence(w->process.coh, sessions[1], true));
+	OK(bytes_share(w, sessions[2], 10, sessions[1])); /* as a successor does */
+	SC_CHECK(stored_lock_nr(w) == 10);
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -614,6 +669,7 @@ main(int argc, char **argv)
 						 {"drive_hangs", drive_hangs},
 						 {"unwanted", unwanted},
 						 {"late_answer", late_answer},
+						 {"ended_readers", ended_readers},
 						 {"evicted_while_away", evicted_while_away},
 						 {"whole_silence", whole_silence},
 						 {"random_faults", random_faults},

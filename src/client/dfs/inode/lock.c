@@ -16,7 +16,7 @@
 #include "client/object/sharing/obj_lock.h"
 #include "proto/session.h"
 
-enum { FIRST_BYTES = 4096, CROWDED_MS = 1000 };
+enum { FIRST_BYTES = 4096, CROWDED_MS = 1000, SAMPLE_NR = 32 };
 
 static_assert((int)LOCK_INODE_FLAG == E_LOCKS && LOCK_INODE_ELSEWHERE == (E_LINK | E_FORWARD) &&
 		  (int)LOCK_INODE_BYTES == DFS_INODE_BYTES,
@@ -203,18 +203,48 @@ leader_ask(dfs_obj_t *obj, const struct lock_req *req, struct lock_rep *ret_rep)
 	}
 }
 
+/* Shared locks of ended sessions are in nobody's way until the file has no room for more. Find such
+ * a session among a sample of the holders, and have it fenced. ENOLCK: there is none. */
+static int
+ended_find(const struct locking *l, uint32_t *asked_nr, uint64_t *ret_session)
+{
+	struct locking all = {.own = l->own, .takes = true};
+	dfs_t *dfs = l->obj->dfs;
+	uint32_t silent_ms = 0;
+	int rc = stored_check(l->obj, &all);
+
+	while (rc == 0 && silent_ms != DC_CLIENT_ENDED) {
+		if (all.record_nr == 0 || (*asked_nr)++ >= SAMPLE_NR) {
+			rc = ENOLCK;
+			break;
+		}
+		*ret_session = le64toh(all.records[dc_random() % all.record_nr].session);
+		records_drop(&all, *ret_session, NULL);
+		rc = daos_der2errno(dc_cont_silence(dfs->coh, *ret_session, &silent_ms));
+	}
+	if (rc == 0)
+		rc = holder_remove(dfs, &all, *ret_session);
+	free(all.records);
+	return rc == EAGAIN ? ENOLCK : rc;
+}
+
 static int
 merge_send(struct locking *l, struct lock_req *req)
 {
 	struct lock_rep rep = {0};
+	uint32_t asked_nr = 0;
 	int rc;
 
 	while ((rc = leader_ask(l->obj, req, &rep)) == 0 && rep.result != LOCK_DONE) {
 		req->digest = rep.digest;
 		if (rep.result == LOCK_DIFFERENT)
 			continue;
-		if (rep.result == LOCK_TOO_MANY)
-			return ENOLCK;
+		if (rep.result == LOCK_TOO_MANY) {
+			rc = ended_find(l, &asked_nr, &req->fenced);
+			if (rc != 0)
+				break;
+			continue;
+		}
 		l->other = lock_of(&rep.other);
 		req->fenced = le64toh(rep.other.session);
 		/* The target may not know yet that a former session of this mount has ended. */
@@ -240,6 +270,7 @@ merge(void *arg)
 	    .op = l->wanted != NULL ? LOCK_OP_TAKE : LOCK_OP_RELEASE,
 	    .file = l->obj->oid,
 	    .wanted = record_of(l->wanted != NULL ? l->wanted : &none, own->session, dfs),
+	    .fenced = own->fenced,
 	    .record_nr = own->nr,
 	    .records = records};
 	uint64_t digest = 0;

@@ -473,15 +473,20 @@ locks_change(struct handle *h, struct locks *locks, struct locks *next,
 /* --- takeovers --- */
 
 int
-locks_store(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *v, uint32_t nr)
+locks_store(dfs_obj_t *obj, uint64_t session, uint64_t fenced, const struct dfs_range_lock *v,
+	    uint32_t nr)
 {
 	const struct locks all = {.v = calloc(nr, sizeof(*all.v)), .nr = nr};
-	int rc = ENOMEM;
+	struct dfs_locks stored = {.session = session, .fenced = fenced};
+	struct dfs_range_lock *ranges = NULL;
+	int rc;
 
 	for (uint32_t i = 0; all.v != NULL && i < nr; i++)
 		all.v[i].range = v[i];
 	if (all.v != NULL)
-		rc = store(obj, &(struct locks){.session = session}, &all, NULL, NULL);
+		stored.v = ranges = distinct(&all, &stored.nr);
+	rc = ranges != NULL ? dfs_locks_set(obj, &stored, NULL, NULL) : ENOMEM;
+	free(ranges);
 	free(all.v);
 	return rc;
 }

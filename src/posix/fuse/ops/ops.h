@@ -9,8 +9,10 @@
 /* A process closes a descriptor; or with owner NULL, the handle ends. */
 void locks_drop(struct handle *h, const uint64_t *owner);
 void locks_free(struct locks *locks);
-/* For a successor: store locks that this mount has in another session. */
-int locks_store(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *v, uint32_t nr);
+/* For a successor: store locks that this mount has in another session. Those of the session
+ * `fenced` are removed, unless that is 0. */
+int locks_store(dfs_obj_t *obj, uint64_t session, uint64_t fenced, const struct dfs_range_lock *v,
+		uint32_t nr);
 /* For a successor. s NULL: the handle has lost locks that may still be stored. */
 int lock_resume(struct handle *h, struct saved_lock *s);
 void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock);

@@ -8,7 +8,10 @@
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
-enum { RETRY_MS = 100 }; /* while the agent is slow */
+enum {
+	RETRY_MS = 100, /* while the agent is slow */
+	END_S = 5,      /* for the agent to end a session that nobody holds */
+};
 
 /* --- the records --- */
 
@@ -128,9 +131,9 @@ session_await(const struct volume *vol, uint64_t *ret_session)
 	return daos_der2errno(rc);
 }
 
-/* Store the locks in that session too, a file at a time. */
+/* Store the locks in that session too, a file at a time. fenced is for locks_store(). */
 static int
-held_copy(struct held *v, uint32_t nr, uint64_t session)
+held_copy(struct held *v, uint32_t nr, uint64_t session, uint64_t fenced)
 {
 	struct dfs_range_lock *ranges = calloc(nr, sizeof(*ranges));
 	int rc = ranges == NULL ? ENOMEM : 0;
@@ -143,7 +146,7 @@ held_copy(struct held *v, uint32_t nr, uint64_t session)
 			ranges[end - first] = v[end].lock->range;
 		rc = dfs_obj_load(obj);
 		if (rc == 0 || rc == ENOENT)
-			rc = locks_store(obj, session, ranges, end - first);
+			rc = locks_store(obj, session, fenced, ranges, end - first);
 		if (rc != ESTALE)
 			continue;
 		for (rc = 0; first < end; first++)
@@ -164,7 +167,7 @@ locks_move(struct volume *vol, uint64_t former)
 	uint64_t session = 0;
 
 	if (v != NULL && session_await(vol, &session) == 0 &&
-	    held_copy(v, held_list(vol, v), session) == 0 &&
+	    held_copy(v, held_list(vol, v), session, 0) == 0 &&
 	    dc_cont_silence(vol->coh, former, &silent_ms) == 0 && silent_ms != DC_CLIENT_ENDED) {
 		session_reserve(vol, session);
 		for (const struct held *h = v; h < v + nr; h++)
@@ -176,6 +179,35 @@ locks_move(struct volume *vol, uint64_t former)
 	}
 	free(v);
 	return session;
+}
+
+/* A mount that may only read cannot fence, and has to wait for the agent. */
+static bool
+former_has_ended(const struct volume *vol, uint64_t former)
+{
+	const uint64_t until_ns = dfuse_now_ns() + END_S * SECOND_NS;
+	uint32_t silent_ms;
+
+	if (vol->dfs->amode != O_RDONLY)
+		return dc_session_fence(vol->coh, former, true) == 0;
+	while (dc_cont_silence(vol->coh, former, &silent_ms) == 0 && dfuse_now_ns() < until_ns) {
+		if (silent_ms == DC_CLIENT_ENDED)
+			return true;
+		job_wait(&silent_ms, RETRY_MS * MS_NS);
+	}
+	return false;
+}
+
+/* The originals would refuse a lock that their copy has given up, and add up with each crash. */
+static void
+former_remove(struct volume *vol, uint64_t former)
+{
+	const uint32_t nr = held_list(vol, NULL);
+	struct held *v = nr > 0 ? calloc(nr, sizeof(*v)) : NULL;
+
+	if (v != NULL && former_has_ended(vol, former))
+		(void)held_copy(v, held_list(vol, v), vol->lock_session, former);
+	free(v);
 }
 
 /* The fence keeps a dead predecessor's last writes from arriving after later ones. With
@@ -192,9 +224,16 @@ sessions_resume(struct dfuse *d)
 			vol->saved->lock_session = has_lost ? 0 : locks_move(vol, former);
 			dc_session_fence(vol->coh, former, true);
 		}
-		vol->lock_session = vol->saved->lock_session;
-		session_reserve(vol, vol->lock_session);
+		vol->lock_session = former;
+		session_reserve(vol, vol->saved->lock_session);
 	}
 	reserves_resumed();
 	locks_sift(d);
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;) {
+		const uint64_t former =
+		    atomic_exchange(&vol->lock_session, vol->saved->lock_session);
+
+		if (former != vol->lock_session)
+			former_remove(vol, former);
+	}
 }

@@ -145,6 +145,15 @@ first_time_check(struct lock_call *c)
 	return rc == 0 && info.state == VOS_DTX_COMMITTED ? -DER_NONEXIST : rc;
 }
 
+static bool
+has_fenced_locks(const struct lock_call *c)
+{
+	for (uint32_t i = 0; c->m.req.fenced != 0 && i < c->file->record_nr; i++)
+		if (le64toh(c->file->records[i].session) == c->m.req.fenced)
+			return true;
+	return false;
+}
+
 static int co_fn
 merge_locked(struct lock_call *c, const struct lock_record *own)
 {
@@ -156,7 +165,7 @@ merge_locked(struct lock_call *c, const struct lock_record *own)
 		return rc;
 	c->rep.digest = digest_of(c->file->records, c->file->record_nr, &req->wanted);
 	if (c->rep.digest == digest_of(own, req->record_nr, &req->wanted))
-		return 0;
+		return has_fenced_locks(c) ? first_time_check(c) ?: records_replace(c, NULL) : 0;
 	rc = first_time_check(c);
 	if (rc != 0)
 		return rc;
@@ -167,10 +176,14 @@ merge_locked(struct lock_call *c, const struct lock_record *own)
 		    lock_session_alive(c->svc, le64toh(other->session)) ? LOCK_HELD : LOCK_HELD_ASK;
 		return req->fenced != 0 ? records_replace(c, NULL) : 0;
 	}
-	if (c->rep.digest == req->digest)
-		return records_replace(c, own);
-	c->rep.result = LOCK_DIFFERENT;
-	return 0;
+	if (c->rep.digest != req->digest) {
+		c->rep.result = LOCK_DIFFERENT;
+		return 0;
+	}
+	rc = records_replace(c, own);
+	if (rc == 0 && c->rep.result == LOCK_TOO_MANY && has_fenced_locks(c))
+		rc = records_replace(c, NULL);
+	return rc;
 }
 
 /* Return whether only a handle that may write can have this lock. As in Linux, an exclusive flock()
