@@ -98,7 +98,8 @@ if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 		die "$dir is mounted already by user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); $elsewhere"
 	[[ -n $DAOS_JOB_TASK && $entry = *" fuse.daos "* ]] || die "$dir is mounted already; fusermount3 -u unmounts it"
 	mapfile -t servers < <(own_dfuse_processes "$dir")
-	for proc in $(grep -lszxF "DAOS_JOB_TASK=$DAOS_JOB_TASK" "${servers[@]/%//environ}" </dev/null); do
+	mapfile -t own < <(grep -lszxF "DAOS_JOB_TASK=$DAOS_JOB_TASK" "${servers[@]/%//environ}" </dev/null)
+	for proc in "${own[@]}"; do
 		! is_of_this_run "${proc%/*}" || die "$dir is mounted already by this job"
 	done
 	[ ${#servers[@]} = 0 ] || join "${servers[0]}"
