@@ -73,6 +73,19 @@ value_write(dfs_obj_t *f, uint64_t off, uint64_t value)
 
 /* --- a turn --- */
 
+/* A node that was away has no session until its agent has renewed the lease. */
+static uint64_t
+session_get(struct member *m)
+{
+	uint64_t session;
+	int rc;
+
+	while ((rc = dc_session_get(m->host.dfs->coh, &session)) == -DER_AGAIN)
+		SC_RC(dc_sleep(SC_SEC / 10));
+	SC_RC(rc);
+	return session;
+}
+
 static void
 lock_set(struct member *m, uint64_t session, bool takes)
 {
@@ -116,10 +129,9 @@ turn_take(void *member)
 	struct member *m = member;
 	struct site *s = m->site;
 	const uint64_t value = s->value + 1;
+	const uint64_t session = session_get(m);
 	dfs_obj_t *journal;
-	uint64_t session;
 
-	SC_RC(dc_session_get(m->host.dfs->coh, &session));
 	if (roll(s, 2) == 0) /* this read comes too early for a grant */
 		SC_CHECK(value_read(m->counter) == s->value);
 	lock_set(m, session, true);
