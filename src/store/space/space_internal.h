@@ -69,9 +69,10 @@ struct space_discard {
 struct space_prime {
 	struct dev dev;
 	struct dev *below;
-	uint64_t small_nr; /* writes since the last large one */
-	uint64_t off, len; /* bytes that are being written; len 0: none */
-	uint64_t blk_nr;   /* so far */
+	uint64_t small_nr;  /* writes since the last large one */
+	uint64_t small_blk; /* their blocks */
+	uint64_t off, len;  /* bytes that are being written; len 0: none */
+	uint64_t blk_nr;    /* so far */
 	struct co_waitq done_wq;
 };
 

@@ -5,7 +5,8 @@
  * write waits for that: it takes nearly twice as long as later ones. So where small writes are
  * about to come to such blocks, one large write of zeros goes ahead of them and pays that once for
  * all. Large writes, and small ones that were merged, hardly notice it: for them no zeros are
- * written.
+ * written. A step of zeros is no larger than the run of small writes so far, so a few small writes
+ * among large ones do not cost the drive a hundred times their bytes.
  *
  * It is a device on top of the data device. Zeros go to blocks of the window, which belong to
  * nobody when the write begins. They may be given out meanwhile; a write to them then waits until
@@ -23,7 +24,7 @@
 enum {
 	SMALL_BYTES = 16 << 10, /* at 48 KiB the zeros cost what they save */
 	SMALL_IN_A_ROW = 8,     /* writes, before the first zeros */
-	PRIME_BLKS = 256,       /* at a time, when fewer than half as many are ready */
+	PRIME_BLKS = 256,       /* the most at a time, when fewer than half as many are ready */
 	ZERO_BYTES = 64 << 10,
 };
 
@@ -73,10 +74,11 @@ prime_ahead(struct space *space)
 	struct window *win = &space->window[WINDOW_HOT];
 	struct space_prime *p = &space->prime;
 	uint64_t from = win->primed > win->at ? win->primed : win->at;
+	uint64_t step = p->small_blk < PRIME_BLKS ? p->small_blk : PRIME_BLKS;
 
-	if (p->len != 0 || from - win->at >= PRIME_BLKS / 2 || win->end - from < PRIME_BLKS / 4)
+	if (p->len != 0 || from - win->at >= step / 2 || win->end - from < step / 4)
 		return;
-	win->primed = win->end - from < PRIME_BLKS ? win->end : from + PRIME_BLKS;
+	win->primed = win->end - from < step ? win->end : from + step;
 	p->off = (space->df.first_blk + from) * SPACE_BLOCK;
 	if (co_spawn(heap_xs(space->heap), prime_main, p) != 0)
 		return;
@@ -95,6 +97,7 @@ prime_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr,
 		co_waitq_wait(&p->done_wq, 0);
 	rc = p->below->ops->writev(p->below, off, iov, iov_nr, flags);
 	p->small_nr = rc == 0 && len <= SMALL_BYTES ? p->small_nr + 1 : 0;
+	p->small_blk = p->small_nr > 0 ? p->small_blk + len / SPACE_BLOCK : 0;
 	if (p->small_nr >= SMALL_IN_A_ROW)
 		prime_ahead(space);
 	return rc;

@@ -103,7 +103,9 @@ do_prime(void *arg)
 	assert_in_range(r.first_nr, 1, 300);
 	assert_in_range(r.zeros_nr, 10000, 11000);
 	run(f, &r, UNWRITTEN, 8, 1); /* closed while the first zeros are written */
-	assert_int_equal(r.zeros_nr, 256);
+	assert_int_equal(r.zeros_nr, 8);
+	run(f, &r, UNWRITTEN, 30, 1);
+	assert_in_range(r.zeros_nr, 22, 60);
 	run(f, &r, UNWRITTEN, 100, WRITE_BLKS_MAX);
 	assert_int_equal(r.zeros_nr, 0);
 	run(f, &r, ZEROS, 1000, 1);
