@@ -5,7 +5,7 @@
 default_tests later_write_wins later_store_wins many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
 default_tests stores_are_seen written_page_is_taken increments_are_atomic lmdb_sees_every_commit readers_keep_their_pages
 default_tests first_store_meets_no_timeout
-full_tests removed_before_writeback first_node_returns replaced_beside_stores stores_outlast_restarts
+full_tests removed_before_writeback first_node_returns replaced_beside_stores stores_outlast_restarts write_wins_after_replacement
 
 setup() {
 	qs --ranks 3 --no-copy
@@ -17,6 +17,7 @@ stores() { /usr/bin/python3 "$helpers/programs/stores.py" "${FUNCNAME[1]}" "$mnt
 many_files_are_exclusive() { stores; }
 slices_stay_with_their_nodes() { stores; }
 replaced_beside_stores() { stores; }
+write_wins_after_replacement() { stores; }
 later_write_wins() { stores; }
 moves_keep_the_time() { stores; }
 later_store_wins() { stores; }

@@ -304,6 +304,24 @@ def stores_outlast_restarts():
     take_turns(mappings, 0, 30)
 
 
+def write_wins_after_replacement():
+    """The store comes before the command or after it. The file that is written first is the last that the successor finds."""
+    names = [[Path(f"{path}.{nr}") for path in paths] for nr in range(20)]
+    for nr, name in enumerate(names):
+        name[0].write_bytes(bytes(100 if nr % 4 == 0 else 1 << 16))
+    mappings, fds = [mapped(name[1]) for name in names], [os.open(name[0], os.O_WRONLY) for name in names]
+    for mapping in mappings:
+        mapping[0] = 1
+    subprocess.run(["dfuse", "--replace", paths[1].parent], check=True)
+    for fd in fds[::-1]:
+        os.pwrite(fd, b"\2", 0)
+    for mapping, fd, name in zip(mappings, fds, names):
+        mapping[1] = 1
+        os.pwrite(fd, b"\2", 1)
+        mapping.flush()
+        assert name[0].read_bytes()[:2] == b"\2\2", name
+
+
 def replaced_beside_stores():
     """Each node has its own byte of one page, so none is lost even while the page is not exclusive."""
     stored_once(paths[0], 1 << 20).close()

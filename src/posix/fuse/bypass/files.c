@@ -491,6 +491,17 @@ ioctl_read(fuse_req_t req, struct handle *h)
 	fuse_reply_ioctl(req, 0, NULL, 0);
 }
 
+static void
+ioctl_resumed(fuse_req_t req)
+{
+	const int rc = pages_resume_await();
+
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		fuse_reply_ioctl(req, 0, NULL, 0);
+}
+
 void
 op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi,
 	 unsigned flags, const void *in_buf, size_t in_bytes, size_t out_bytes)
@@ -512,6 +523,8 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 		ioctl_read(req, handle_of(fi));
 	else if (cmd == REPLACE_IOC && in_bytes == PATH_MAX)
 		replace_serve(req, in_buf);
+	else if (cmd == RESUMED_IOC)
+		ioctl_resumed(req);
 	else
 		fuse_reply_err(req, ENOTTY);
 }

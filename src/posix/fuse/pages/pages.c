@@ -263,6 +263,9 @@ pages_extend(struct node *n, uint64_t size)
 	return rc == 0 && size > least ? size_raise(n, size, UINT64_MAX) : rc;
 }
 
+/* A successor has yet to store the dirty pages that it has found. */
+static _Atomic bool has_inherited_stores;
+
 static void
 resumed_add(struct handle *h, void *set)
 {
@@ -278,6 +281,8 @@ resumed_refresh(void *arg)
 	handles_visit(d, resumed_add, &set);
 	for (size_t i = 0; i < set.nr && !serve_ending(d) && d->leaving == LEAVING_NOT; i++)
 		mapping_resume(set.v[i]);
+	has_inherited_stores = false;
+	job_wake(&has_inherited_stores);
 	while (set.next < set.nr) {
 		uint64_t asked_ns = dfuse_now_ns();
 		struct node *n = set.v[set.next++];
@@ -296,5 +301,17 @@ resumed_refresh(void *arg)
 void
 pages_resume(struct dfuse *d)
 {
-	job_start(resumed_refresh, d);
+	has_inherited_stores = true;
+	if (job_start(resumed_refresh, d) != 0)
+		has_inherited_stores = false;
+}
+
+int
+pages_resume_await(void)
+{
+	int rc = 0;
+
+	while (rc == 0 && has_inherited_stores)
+		rc = job_await(&has_inherited_stores);
+	return rc;
 }

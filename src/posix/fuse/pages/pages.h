@@ -59,6 +59,8 @@ int pages_extend(struct node *n, uint64_t size);
 /* Before a successor serves: learn the sizes of the open files in the background. Until then a file
  * that has shrunk looks as if it had grown. */
 void pages_resume(struct dfuse *d);
+/* Wait until that has given the writable mappings their watches, and has stored their pages. */
+int pages_resume_await(void);
 
 /* --- size/size.c --- */
 

@@ -54,6 +54,10 @@ replace_ask(const char *mountpoint, char order)
 	if (standby_name() != NULL)
 		snprintf(text, sizeof(text), "%c%s", order, standby_name());
 	err = ioctl(fd, REPLACE_IOC, text) != 0 ? errno : 0;
+	/* A successor answers with all zeros. A dfuse that passes the mount on sends one byte, and
+	 * this command may have to end before the next one starts. */
+	if (err == 0 && text[0] == '\0' && text[1] == '\0')
+		(void)ioctl(fd, RESUMED_IOC);
 	close(fd);
 	if (err != 0)
 		return start_fail("--replace %s: %s", mountpoint,

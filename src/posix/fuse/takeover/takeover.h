@@ -185,6 +185,8 @@ int standby_connect(const char *name);
  * path it may send one of these, and then the name of a standby. */
 enum { STANDBY_JOINS = '+', STANDBY_INHERITS = '>', STANDBY_RELIEVES = '!' };
 #define REPLACE_IOC _IOWR(0xA3, 0x80, char[PATH_MAX])
+/* It returns when the writes of other nodes again beat the earlier stores into mappings. */
+#define RESUMED_IOC _IO(0xA3, 0x81)
 
 /* Run the command. Returns its exit status. order is for the standby, if there is one. */
 int replace_ask(const char *mountpoint, char order);
