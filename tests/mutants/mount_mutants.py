@@ -5,7 +5,7 @@ COHERENCE, EXCLUSIVE, FAILED, PAGES, TELL, TOLD = (
 CHAIN, LAPSE, SPLIT, WRITEBACK = (f"../posix/fuse/pages/{name}.c" for name in ("write_chain", "lapse", "split_call", "writeback"))
 HOLE, LOWER, SHORT, SIZE = (f"../posix/fuse/pages/size/{name}.c" for name in ("eof_hole", "lower", "short_load", "size"))
 ATTR, IO, LOCKS, WRITE = (f"../posix/fuse/ops/{name}.c" for name in ("ops_attr", "ops_io", "locks", "ops_write"))
-KERNEL_CACHE = "../posix/fuse/names/kernel_cache.c"
+KERNEL_CACHE, NOTIFY = (f"../posix/fuse/names/{name}.c" for name in ("kernel_cache", "notify"))
 
 ROWS = [
     # Mappings
@@ -30,6 +30,12 @@ ROWS = [
      "list_entry(followed_writes_locked(h->node->opened)->next, struct followed_write, link)->tenure;",
      "store_follows_write_that_has_returned"),
     ("a load has bytes beyond the kernel's size", SIZE, "rc = raise_send_locked(n, end, true);", ";", "grown_page_keeps_store"),
+    ("a load repeats a raise that is blocked", SIZE, "s->newest || has_running_raise_locked(n->vol->d, n->opened));",
+     "s->newest || is_raising_locked(n->opened));", "repeated_load_raises_once"),
+    ("a load uses up the threads that notify", NOTIFY, "t == &d->stat_threads) return true;",
+     "t == &d->stat_threads) return t == &d->stat_threads || t->thread_nr < 32;", "load_outlasts_its_raises"),
+    ("a load uses up the threads that lower the size", NOTIFY, "t == &d->stat_threads) return true;",
+     "t == &d->stat_threads) return t != &d->stat_threads || t->thread_nr < 32;", "load_outlasts_its_lowerings"),
     ("a told change drops nothing", TOLD, "|| pages_drop_range(n, range.off, range.end) != 0)", ")", "write_drops_its_range"),
     ("a told change drops all pages", TOLD, "pages_drop_range(n, range.off, range.end) != 0)", "pages_drop_range(n, 0, UINT64_MAX) != 0)",
      "write_drops_its_range"),

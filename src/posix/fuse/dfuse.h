@@ -143,7 +143,6 @@ struct dfuse {
 	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due, checking;
 	struct notifier notifier, relay, range_notifier;
-	struct notifier load_notifier; /* all threads of the other may be waiting for that load */
 	/* For call_in_thread(). They are separate, because one stalled writer can occupy all that
 	 * wait for the lock of its inode, and may need any of the others. */
 	struct notifier call_threads, inode_lock_threads, stat_threads, flush_thread;

@@ -18,6 +18,8 @@
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/takeover/takeover.h"
 
+enum { IDLE_THREADS_MAX = 32 };
+
 static _Atomic uint32_t sending_nr;
 static _Atomic bool halted;
 
@@ -68,13 +70,15 @@ notifier_run(void *arg)
 		struct notice *notice;
 
 		pthread_mutex_lock(&t->lock);
-		while (t->first == NULL && !t->ending)
+		while (t->first == NULL && !t->ending && t->thread_nr <= IDLE_THREADS_MAX)
 			pthread_cond_wait(&t->cond, &t->lock);
 		notice = t->first;
 		if (notice != NULL)
 			t->first = notice->next;
 		if (t->first == NULL)
 			t->last = &t->first;
+		if (notice == NULL && --t->thread_nr == 0)
+			pthread_cond_broadcast(&t->cond);
 		pthread_mutex_unlock(&t->lock);
 		if (notice == NULL)
 			return NULL;
@@ -89,23 +93,37 @@ notifier_run(void *arg)
 }
 
 static int
-thread_add(struct notifier *t)
+thread_add_locked(struct notifier *t)
 {
-	int rc = pthread_create(&t->threads[t->thread_nr], NULL, notifier_run, t);
+	pthread_t thread;
+	const int rc = pthread_create(&thread, NULL, notifier_run, t);
 
-	t->thread_nr += rc == 0;
+	if (rc == 0) {
+		pthread_detach(thread);
+		t->thread_nr++;
+	}
+	return rc;
+}
+
+static int
+first_thread_start(struct notifier *t)
+{
+	int rc;
+
+	pthread_mutex_lock(&t->lock);
+	rc = thread_add_locked(t);
+	pthread_mutex_unlock(&t->lock);
 	return rc;
 }
 
 static void
-notifier_init(struct dfuse *d, struct notifier *t, enum notifier_kind kind, uint32_t thread_max)
+notifier_init(struct dfuse *d, struct notifier *t, enum notifier_kind kind)
 {
 	pthread_mutex_init(&t->lock, NULL);
 	pthread_cond_init(&t->cond, NULL);
 	t->d = d;
 	t->kind = kind;
 	t->last = &t->first;
-	t->thread_max = thread_max;
 }
 
 static void
@@ -121,8 +139,10 @@ static void
 thread_stop(struct notifier *t)
 {
 	threads_dismiss(t);
+	pthread_mutex_lock(&t->lock);
 	while (t->thread_nr > 0)
-		pthread_join(t->threads[--t->thread_nr], NULL);
+		pthread_cond_wait(&t->cond, &t->lock);
+	pthread_mutex_unlock(&t->lock);
 }
 
 int
@@ -130,16 +150,15 @@ notifier_start(struct dfuse *d)
 {
 	int rc;
 
-	notifier_init(d, &d->notifier, NOTIFIER_PREPARES, 1);
-	notifier_init(d, &d->relay, NOTIFIER_SENDS, 1);
-	notifier_init(d, &d->range_notifier, NOTIFIER_SENDS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->load_notifier, NOTIFIER_SENDS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->inode_lock_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->stat_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->call_threads, NOTIFIER_CALLS, NOTIFIER_THREADS_MAX);
-	notifier_init(d, &d->flush_thread, NOTIFIER_CALLS, 1);
+	notifier_init(d, &d->notifier, NOTIFIER_PREPARES);
+	notifier_init(d, &d->relay, NOTIFIER_SENDS);
+	notifier_init(d, &d->range_notifier, NOTIFIER_SENDS);
+	notifier_init(d, &d->inode_lock_threads, NOTIFIER_CALLS);
+	notifier_init(d, &d->stat_threads, NOTIFIER_CALLS);
+	notifier_init(d, &d->call_threads, NOTIFIER_CALLS);
+	notifier_init(d, &d->flush_thread, NOTIFIER_CALLS);
 	/* Most mounts need only these three. */
-	rc = thread_add(&d->notifier) ?: thread_add(&d->relay) ?: thread_add(&d->range_notifier);
+	rc = first_thread_start(&d->notifier) ?: first_thread_start(&d->relay) ?: first_thread_start(&d->range_notifier);
 	if (rc != 0)
 		notifier_stop(d);
 	return rc;
@@ -150,7 +169,6 @@ notifier_dismiss(struct dfuse *d)
 {
 	threads_dismiss(&d->relay);
 	threads_dismiss(&d->range_notifier);
-	threads_dismiss(&d->load_notifier);
 }
 
 void
@@ -159,7 +177,6 @@ notifier_stop(struct dfuse *d)
 	thread_stop(&d->notifier);
 	thread_stop(&d->relay);
 	thread_stop(&d->range_notifier);
-	thread_stop(&d->load_notifier);
 	thread_stop(&d->call_threads);
 	thread_stop(&d->inode_lock_threads);
 	thread_stop(&d->stat_threads);
@@ -173,13 +190,14 @@ notifier_queue(struct notifier *t, struct notice *notice)
 
 	notice->next = NULL;
 	pthread_mutex_lock(&t->lock);
-	is_queued = !t->ending && (t->thread_nr > 0 || thread_add(t) == 0);
+	is_queued = !t->ending && (t->thread_nr > 0 || thread_add_locked(t) == 0);
 	if (is_queued) {
 		t->d->notice_nr++;
 		*t->last = notice;
 		t->last = &notice->next;
-		if (++t->unsent_nr > t->thread_nr && t->thread_nr < t->thread_max)
-			thread_add(t);
+		t->unsent_nr++;
+		if (notifier_lacks_thread(t))
+			thread_add_locked(t);
 	}
 	pthread_mutex_unlock(&t->lock);
 	pthread_cond_signal(&t->cond);

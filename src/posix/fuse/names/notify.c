@@ -32,6 +32,23 @@ struct call {
 	max_align_t data[];
 };
 
+/* A load may wait for a range's notification or for a stat(), and leaves earlier ones blocked on
+ * its own page. Those threads therefore have no bound. */
+bool
+notifier_lacks_thread(const struct notifier *t)
+{
+	enum { CALL_THREADS_MAX = 32 };
+	const struct dfuse *d = t->d;
+
+	if (t->unsent_nr <= t->thread_nr)
+		return false;
+	if (t == &d->range_notifier || t == &d->stat_threads)
+		return true;
+	if (t == &d->call_threads || t == &d->inode_lock_threads)
+		return t->thread_nr < CALL_THREADS_MAX;
+	return t->thread_nr == 0;
+}
+
 void
 notice_send(struct notifier *t, struct notice *notice)
 {
@@ -262,7 +279,7 @@ size_send(struct dfuse *d, struct notice *notice)
  * limit.
  */
 static int
-range_send(struct notifier *t, struct node *n, struct flush like, struct notice_wait wait)
+range_send(struct node *n, struct flush like, struct notice_wait wait)
 {
 	struct flush *flush = malloc(sizeof(*flush));
 	bool async = request_may_be_async(), sent;
@@ -276,7 +293,7 @@ range_send(struct notifier *t, struct node *n, struct flush like, struct notice_
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
 	size_notification_begin(n);
-	sent = enqueue_until(t, &flush->notice, until_ns, wait) == 0;
+	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait) == 0;
 	size_notification_end(n);
 	d->range_waiter_nr -= async;
 	return sent                                                                  ? 0
@@ -287,8 +304,7 @@ range_send(struct notifier *t, struct node *n, struct flush like, struct notice_
 int
 notify_range(struct node *n, off_t off, off_t len)
 {
-	return range_send(&n->vol->d->range_notifier, n,
-			  (struct flush){.notice.send = flush_send, .off = off, .len = len},
+	return range_send(n, (struct flush){.notice.send = flush_send, .off = off, .len = len},
 			  (struct notice_wait){0});
 }
 
@@ -297,7 +313,7 @@ notify_range_unless(struct node *n, off_t off, off_t len, bool (*stops)(void *ar
 {
 	_Atomic pid_t sender = 0;
 
-	return range_send(&n->vol->d->range_notifier, n,
+	return range_send(n,
 			  (struct flush){.notice = {.send = flush_send, .sender = &sender},
 					 .off = off,
 					 .len = len},
@@ -313,9 +329,8 @@ always(void *arg)
 int
 notify_size(struct node *n, uint64_t size, bool in_load, _Atomic pid_t *ret_sender)
 {
-	struct dfuse *d = n->vol->d;
 	const int rc =
-	    range_send(in_load ? &d->load_notifier : &d->range_notifier, n,
+	    range_send(n,
 		       (struct flush){.notice = {.send = size_send, .sender = ret_sender},
 				      .off = (off_t)size - 1},
 		       (struct notice_wait){.stops = in_load ? always : NULL});

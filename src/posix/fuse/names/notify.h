@@ -17,20 +17,17 @@ struct notice {
 	_Atomic pid_t *sender; /* of that job: it gets the id of the sending thread; may be NULL */
 };
 
-enum { NOTIFIER_THREADS_MAX = 32 };
-
 enum notifier_kind {
 	NOTIFIER_PREPARES, /* shares dfuse's descriptors, and so leaves the sending to the relay */
 	NOTIFIER_SENDS,    /* has only a clone of the device, through which no answer can go */
 	NOTIFIER_CALLS,    /* has no device */
 };
 
-/* It starts another thread when all are busy. With one thread it keeps the order. */
+/* Threads that send notices. With one thread it keeps the order. */
 struct notifier {
 	struct dfuse *d;
 	enum notifier_kind kind;
-	pthread_t threads[NOTIFIER_THREADS_MAX];
-	uint32_t thread_nr, thread_max, unsent_nr;
+	uint32_t thread_nr, unsent_nr;
 	pthread_mutex_t lock;
 	pthread_cond_t cond;
 	struct notice *first, **last;
@@ -46,6 +43,8 @@ void notifier_dismiss(struct dfuse *d);
 void notifier_stop(struct dfuse *d);
 /* For a signal handler: begin no further notification. Returns whether one is under way. */
 bool notifiers_halt(void);
+/* Under its lock: is another thread to start for the unsent notices? */
+bool notifier_lacks_thread(const struct notifier *t);
 /* In a thread of the notifier: send a notice, tell the job that waits for it, and free it. */
 void notice_send(struct notifier *t, struct notice *notice);
 /* Takes a notice from malloc() and frees it. */

@@ -55,6 +55,7 @@ extern struct kernel {
 	uint64_t node_id, ino;
 	uint32_t load_nr, notification_nr;
 	enum point trap;
+	enum point own_stop; /* see own_tasks_stop_at() */
 	struct task *trapped;
 	const char *pinned; /* the page that was pinned last, as /proc shows its mapping */
 	uint32_t pinned_idx;

@@ -60,6 +60,8 @@ void task_hold(struct task *t, enum point point);
 /* The same for the next thread of dfuse that comes there. The second returns it, or NULL. */
 void own_task_trap(enum point point);
 struct task *own_task_trapped(void);
+/* Release the threads of dfuse that are held, and stop all that come to the point from now on. */
+void own_tasks_stop_at(enum point point);
 bool task_is_held(const struct task *t);
 void task_release(struct task *t);
 void task_sleep(uint64_t ns);

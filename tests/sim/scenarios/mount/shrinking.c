@@ -503,6 +503,72 @@ seek_does_not_wait_for_itself(const struct kernel_conf *conf)
 	CHECK(kernel_now_ns() < began_ns + (waits ? 1200 : 200) * MS);
 }
 
+/* --- loads that are repeated with their page locked --- */
+
+enum { CHANGE_NR = 80 };
+
+/* The other node changes the last page whenever its load looks at the kernel's size. */
+static void
+load_disturb(struct io changes[CHANGE_NR])
+{
+	struct io load = {.file = mapped(O_RDWR), .off = CUT - 1};
+	struct task *loader, *changers[CHANGE_NR];
+
+	CHECK(mapped_load(load.file, 0) == FILL);
+	other_truncate(CUT + 2000);
+	task_sleep(200 * MS);
+	own_tasks_stop_at(AT_STAT_END);
+	loader = task_start(mapped_load_run, &load);
+	for (int i = 0; i < CHANGE_NR; i++) {
+		task_sleep(5 * MS);
+		changers[i] = task_start(
+		    changes[i].data != NULL ? other_write_run : other_truncate_run, &changes[i]);
+		task_sleep(5 * MS);
+		CHECK(!task_has_ended(loader));
+		own_tasks_stop_at(AT_STAT_END);
+	}
+	own_tasks_stop_at(AT_NO_POINT);
+	for (int i = 0; i < CHANGE_NR; i++)
+		task_join(changers[i]);
+	CHECK(task_ends_within(loader, 500 * MS) && load.result == FILL);
+}
+
+static void
+load_outlasts_its_raises(const struct kernel_conf *conf)
+{
+	static struct io changes[CHANGE_NR];
+
+	for (int i = 0; i < CHANGE_NR; i++)
+		changes[i].off = CUT + 2001 + i;
+	load_disturb(changes);
+	size_stays(changes[CHANGE_NR - 1].off);
+}
+
+static void
+load_outlasts_its_lowerings(const struct kernel_conf *conf)
+{
+	static struct io changes[CHANGE_NR];
+
+	for (int i = 0; i < CHANGE_NR; i++)
+		changes[i].off = CUT + 1999 - i;
+	load_disturb(changes);
+	size_stays(changes[CHANGE_NR - 1].off);
+}
+
+/* The raise for the first write stays blocked on the page. */
+static void
+repeated_load_raises_once(const struct kernel_conf *conf)
+{
+	static struct io changes[CHANGE_NR];
+	const uint32_t notification_nr = kernel_notification_nr();
+
+	for (int i = 0; i < CHANGE_NR; i++)
+		changes[i] = (struct io){.off = CUT + 2000, .data = filled, .len = 1};
+	load_disturb(changes);
+	CHECK(kernel_notification_nr() < notification_nr + CHANGE_NR / 2);
+	size_stays(CUT + 2001);
+}
+
 const struct scene shrinking_scenes[] = {
     SCENE(truncation_ends_reads),
     SCENE(truncation_ends_mapping),
@@ -532,5 +598,8 @@ const struct scene shrinking_scenes[] = {
     SCENE(lock_leaves_no_cleared_hole, .fits = caches_writes),
     SCENE(read_waits_for_writer, .fits = reaches_its_mount),
     SCENE(seek_does_not_wait_for_itself),
+    SCENE(load_outlasts_its_raises, .fits = traces_callers),
+    SCENE(load_outlasts_its_lowerings, .fits = traces_callers),
+    SCENE(repeated_load_raises_once, .fits = traces_callers),
     {},
 };

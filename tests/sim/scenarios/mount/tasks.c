@@ -168,6 +168,15 @@ own_task_trapped(void)
 	return kernel.trapped;
 }
 
+void
+own_tasks_stop_at(enum point point)
+{
+	kernel.own_stop = point;
+	for (struct task *t = kernel.tasks; t != NULL; t = t->next)
+		if (t->is_own && t->is_held)
+			task_release(t);
+}
+
 bool
 task_is_held(const struct task *t)
 {
@@ -195,7 +204,7 @@ preempt(enum point point)
 		kernel.trapped = t;
 		t->hold = point;
 	}
-	t->is_held = t->hold == point;
+	t->is_held = t->hold == point || (t->is_own && kernel.own_stop == point);
 	while (t->is_held)
 		job_wait(&kernel, SECOND_NS);
 	if (draw(100) < kernel.conf.delay_percent)
@@ -377,7 +386,6 @@ sender_run(void *arg)
 	struct notifier *t = s.notifier;
 
 	free(arg);
-	t->thread_nr++;
 	notice_send(t, s.notice);
 	job_wake(job_worker());
 	while (t->first != NULL) {
@@ -390,17 +398,16 @@ sender_run(void *arg)
 	t->thread_nr--;
 }
 
-/* The two notifiers that have one thread keep their order. */
 bool
 notifier_queue(struct notifier *t, struct notice *notice)
 {
-	const bool is_ordered = t == &kernel.d->notifier || t == &kernel.d->flush_thread;
 	struct sending *s;
 
 	t->d = kernel.d;
 	t->d->notice_nr++;
 	notice->next = NULL;
-	if (t->unsent_nr++ > 0 && is_ordered) {
+	t->unsent_nr++;
+	if (!notifier_lacks_thread(t)) {
 		struct notice **link = &t->first;
 
 		while (*link != NULL)
@@ -411,6 +418,7 @@ notifier_queue(struct notifier *t, struct notice *notice)
 	s = malloc(sizeof(*s));
 	CHECK(s != NULL);
 	*s = (struct sending){t, notice};
+	t->thread_nr++;
 	task_create(sender_run, s, true);
 	return true;
 }

@@ -272,7 +272,7 @@ needs_raise_locked(const struct node *n, const struct page_io *load, uint64_t en
 	if (!load->recorded || (s->most == SIZE_UNKNOWN && s->newest == 0))
 		return false;
 	return end > MAX(s->least, (uint64_t)load->off) &&
-	       (end > s->newest || is_raising_locked(n->opened));
+	       (end > s->newest || has_running_raise_locked(n->vol->d, n->opened));
 }
 
 /* The load has locked the old last page, unless the size has fallen since the kernel sent it. */
