@@ -31,6 +31,7 @@ struct merge {
 	 * `since`. */
 	const uint8_t *original;
 	uint64_t off, len, since, uncut_since;
+	bool yields;
 };
 
 struct piece {
@@ -87,7 +88,8 @@ piece_epoch(struct op *op, struct piece *p, uint64_t *ret_epoch)
 }
 
 static int co_fn
-piece_merge(struct op *op, struct piece *p, const uint8_t *data, const uint8_t *original)
+piece_merge(struct op *op, struct piece *p, const uint8_t *data, const uint8_t *original,
+	    bool yields)
 {
 	CLEANUP(freep)
 	uint8_t *stored = mem_calloc(1, p->recx.rx_nr);
@@ -101,7 +103,8 @@ piece_merge(struct op *op, struct piece *p, const uint8_t *data, const uint8_t *
 	if (rc != 0)
 		return rc;
 	for (uint64_t i = 0; i < p->recx.rx_nr; i++)
-		stored[i] = data[i] != original[i] ? data[i] : stored[i];
+		if (data[i] != original[i] && (!yields || stored[i] == original[i]))
+			stored[i] = data[i];
 	return piece_transfer(op, p, stored, since);
 }
 
@@ -122,8 +125,9 @@ merge_run(struct op *op, struct array *array, const struct merge *m)
 				  .recx = {idx, MIN(m->len - done, chunk_cells - idx)},
 				  .uncut_since = m->uncut_since};
 
-		rc = m->original != NULL ? piece_merge(op, &p, m->data + done, m->original + done)
-					 : piece_transfer(op, &p, m->data + done, MAX(m->since, 1));
+		rc = m->original != NULL
+			 ? piece_merge(op, &p, m->data + done, m->original + done, m->yields)
+			 : piece_transfer(op, &p, m->data + done, MAX(m->since, 1));
 		done += p.recx.rx_nr;
 	}
 	return rc;
@@ -258,14 +262,15 @@ dc_array_write_unchanged(daos_handle_t oh, const void *data, daos_off_t off, dao
 
 int
 dc_array_merge(daos_handle_t oh, const void *data, const void *original, daos_off_t off,
-	       daos_size_t len, daos_epoch_t uncut_since)
+	       daos_size_t len, daos_epoch_t uncut_since, bool yields)
 {
 	struct merge m = {.oh = oh,
 			  .data = data,
 			  .original = original,
 			  .off = off,
 			  .len = len,
-			  .uncut_since = uncut_since};
+			  .uncut_since = uncut_since,
+			  .yields = yields};
 	int rc = op_run(NULL, merge_op, &m, sizeof(m));
 
 	if (rc == -DER_AGAIN)

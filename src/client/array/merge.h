@@ -19,10 +19,11 @@ int dc_array_fence(daos_handle_t oh, daos_epoch_t *ret_epoch);
 /* Write a range if nobody has changed it after that epoch. */
 int dc_array_write_unchanged(daos_handle_t oh, const void *data, daos_off_t off, daos_size_t len,
 			     daos_epoch_t since, daos_epoch_t uncut_since);
-/* Write the bytes of data that differ from the original, as one extent in each chunk.
+/* Write the bytes of data that differ from the original, as one extent in each chunk. With
+ * `yields`, only those that still have their original value.
  * -DER_NONEXIST: the array ends before the range does, and uncut_since is not 0. */
 int dc_array_merge(daos_handle_t oh, const void *data, const void *original, daos_off_t off,
-		   daos_size_t len, daos_epoch_t uncut_since);
+		   daos_size_t len, daos_epoch_t uncut_since, bool yields);
 
 #pragma GCC visibility pop
 

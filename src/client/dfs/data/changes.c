@@ -25,6 +25,7 @@ struct changes {
 	daos_off_t off;
 	daos_size_t len;
 	struct dfs_size_mark mark;
+	bool yields;
 };
 
 /* Write the range to the file's array. With c->original it is merged, and otherwise written only if
@@ -43,9 +44,10 @@ array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 	if (rc != 0)
 		return rc;
 	series_reached(obj->inode, c->off + c->len);
-	der = c->original != NULL
-		  ? dc_array_merge(oh, c->data, c->original, c->off, c->len, c->mark.epoch)
-		  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since, c->mark.epoch);
+	der =
+	    c->original != NULL
+		? dc_array_merge(oh, c->data, c->original, c->off, c->len, c->mark.epoch, c->yields)
+		: dc_array_write_unchanged(oh, c->data, c->off, c->len, since, c->mark.epoch);
 	rc = der == -DER_AGAIN || der == -DER_NONEXIST ? 0 : daos_der2errno(der);
 	rc = array_changed(obj->dfs, obj->inode, oh, rc);
 	if (obj->dfs->delegs == NULL) /* as in array_written() */
@@ -141,17 +143,18 @@ changes_write(dfs_obj_t *obj, struct changes c, uint32_t *conflict_nr)
 		return runs_write(obj, &c);
 	if (++*conflict_nr == CONFLICTS_MAX)
 		return rc;
-	rc = changes_write(obj, (struct changes){c.data, c.original, c.off, half, c.mark},
+	rc = changes_write(obj, (struct changes){c.data, c.original, c.off, half, c.mark, c.yields},
 			   conflict_nr);
-	c = (struct changes){c.data + half, c.original + half, c.off + half, c.len - half, c.mark};
+	c = (struct changes){c.data + half, c.original + half, c.off + half, c.len - half,
+			     c.mark,        c.yields};
 	return rc != 0 ? rc : changes_write(obj, c, conflict_nr);
 }
 
 int
 dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
-		  daos_size_t len, struct dfs_size_mark mark)
+		  daos_size_t len, struct dfs_size_mark mark, bool yields)
 {
-	const struct changes c = {data, original, off, len, mark};
+	const struct changes c = {data, original, off, len, mark, yields};
 
 	/* An array knows nothing of a truncation in the entry. */
 	return mark.is_small ? runs_write(obj, &c) : changes_write(obj, c, &(uint32_t){0});

@@ -28,9 +28,10 @@ int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_siz
 bool dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since);
 /* Write only the bytes of data that differ from the original. EAGAIN: those bytes are scattered,
  * and other clients keep writing between them. ENODATA: the file may have been truncated since the
- * mark, and some bytes were not written. */
+ * mark, and some bytes were not written. With `yields`, a byte that no longer has its original
+ * value stays as it is, unless other clients keep writing the range. */
 int dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
-		      daos_size_t len, struct dfs_size_mark mark);
+		      daos_size_t len, struct dfs_size_mark mark, bool yields);
 
 #pragma GCC visibility pop
 

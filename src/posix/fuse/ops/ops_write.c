@@ -315,6 +315,8 @@ serve_plain(struct write_request *w)
 	if (rc == 0)
 		rc = overwrite_check(h) ?: bypass_skipped_check(h, w->off, w->size);
 	split_call_end(h->node, true);
+	if (rc == 0 && !w->is_cached)
+		rc = writeback_tells_await_range(h->node, w->off, w->size);
 	rc = call_io_begin(w, rc);
 	if (call_must_store(w, false, &rc))
 		rc = write_chain_store(h, &chained);

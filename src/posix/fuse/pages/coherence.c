@@ -71,8 +71,9 @@ struct coherence {
 	_Atomic enum coherence_state state; /* only state_move() changes it */
 	struct list of_unchecked, of_writable;
 	_Atomic uint32_t doubt_nr;
-	_Atomic uint64_t ended_nr; /* watches that libdfs has ended */
-	uint64_t check_ns;         /* when the next check is due; UINT64_MAX: a job is at it */
+	_Atomic uint64_t doubt_ended_ns; /* when it last left a state without a watch */
+	_Atomic uint64_t ended_nr;       /* watches that libdfs has ended */
+	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
 	uint64_t lapse_ns; /* when the lease of its last watch ends; 0: that is dealt with */
 	_Atomic uint32_t futile_nr;
 	/* Under the node's lock: */
@@ -193,6 +194,12 @@ mapping_is_covered(const struct opened *o)
 	return is_covered(coherence_of(o));
 }
 
+bool
+mapping_is_covered_since(const struct opened *o, uint64_t ns)
+{
+	return is_covered(coherence_of(o)) && coherence_of(o)->doubt_ended_ns < ns;
+}
+
 /* The caller has the lock of the mount's mappings. The state decides which list the file is in. */
 static void
 state_move(struct mappings *all, struct coherence *m, enum coherence_event event)
@@ -200,6 +207,8 @@ state_move(struct mappings *all, struct coherence *m, enum coherence_event event
 	const enum coherence_state state = moves[m->state][event];
 
 	m->doubt_nr += event == DOUBT_ARISES;
+	if (!is_covered(m))
+		m->doubt_ended_ns = dfuse_now_ns();
 	m->state = state;
 	if (state != UNCHECKED)
 		m->lapse_ns = 0;

@@ -221,6 +221,7 @@ direct_finish(struct node *n, struct page_io *pio, off_t at)
 
 	node_lock(n);
 	mark_stored_locked(o, pio, at);
+	pio->stored_ns = dfuse_now_ns();
 	least = (off_t)n->size.least;
 	paged = n->paged;
 	mapped = paged && o->mapper_nr > 0;
@@ -313,6 +314,8 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	struct traffic *traffic = traffic_of(o);
 	off_t off = pio->off;
 
+	if (rc != 0 && pio->kind != PAGE_IO_LOAD)
+		writeback_note_failed(n);
 	if (rc == 0 && pio->kind == PAGE_IO_DIRECT)
 		rc = direct_finish(n, pio, at);
 	else if (is_call)
@@ -325,6 +328,9 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	}
 	node_lock(n);
 	INVARIANT(rc != 0 || !must_wait_locked(o, pio)); /* it has overtaken nothing */
+	pio->stored_ns = 0;
+	if (is_call)
+		writeback_tells_wake_locked(o);
 	if (is_call && rc == 0)
 		size_written_locked(n, off, at, pio->size);
 	if (pio->kind == PAGE_IO_CACHED && rc == 0) {

@@ -40,6 +40,7 @@ struct page_io {
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
 	_Atomic bool waits;   /* for something that may wait for another node (told.c) */
 	bool tells;           /* only for a write: it is stored, and waits for other nodes */
+	uint64_t stored_ns;   /* only for a write: since when it has had to tell them; or 0 */
 	bool is_reloaded;     /* only for a write through the cache: its pages may lack it */
 	bool starved;         /* direct writes wait for it (lower.c) */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */

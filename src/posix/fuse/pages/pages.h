@@ -302,6 +302,8 @@ int conflict_report(struct handle *h);
 void conflicts_forget_locked(struct handle *h);
 /* Let conflict_report() also tell of a failed writeback whose error no program has got. */
 void writeback_note_unreported(struct node *n);
+/* Record that a writeback or a write has failed, and may have been stored in part. */
+void writeback_note_failed(struct node *n);
 
 /* --- tell.c --- */
 
@@ -318,10 +320,15 @@ int write_tell_others(struct node *n, struct page_io *write, off_t at);
 /* Enclose the answer to a writeback that has succeeded. */
 void writeback_tell_begin(struct node *n, struct writeback_tell *tell, struct deleg_range range);
 void writeback_tell_end(struct node *n, struct writeback_tell *tell);
+/* Call when a write has told other nodes, or has failed. */
+void writeback_tells_wake_locked(const struct opened *o);
 /* Wait until other nodes have followed the writebacks so far. */
 int writeback_tells_await(struct node *n);
-/* Wait for the same, but ignore errors. Telling other nodes may move a small file to its array,
- * which a release could free. */
+/* Call before page_io_begin() of a direct write. The kernel may just have written its pages back,
+ * and other nodes store theirs when they hear of that. */
+int writeback_tells_await_range(struct node *n, uint64_t off, size_t len);
+/* Like writeback_tells_await(), but ignore errors. Telling other nodes may move a small file to its
+ * array, which a release could free. */
 void writeback_tells_outlast(struct node *n);
 
 /* --- told.c --- */
@@ -338,6 +345,8 @@ struct followed_write {
 };
 
 const struct list *followed_writes_locked(const struct opened *o);
+/* May a job be dropping pages for a change of the size that has returned? */
+bool drops_late_locked(const struct opened *o);
 /* Record that the node has read data of the file, or has stored a page. Call before the answer. */
 void told_note_seen(struct node *n, bool is_read);
 /* Record that the node is using its pages. */
@@ -408,6 +417,7 @@ bool mapping_has_pages(const struct opened *o);
 bool mapping_is_writable(const struct opened *o);
 /* Has a watch seen every change since the pages were right? */
 bool mapping_is_covered(const struct opened *o);
+bool mapping_is_covered_since(const struct opened *o, uint64_t ns);
 /* Return a number for the file's page delegation, or 0 if the node has none or its lease has ended.
  * The number differs after any break. */
 uint64_t mapping_tenure_locked(const struct node *n);

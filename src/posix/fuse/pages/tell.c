@@ -62,6 +62,7 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 	drops = write->kind == PAGE_IO_CACHED && first < last &&
 		written_pages_go_locked(n, (struct deleg_range){first, last});
 	write->tells = tells || drops || write->is_reloaded;
+	write->stored_ns = write->stored_ns ?: dfuse_now_ns();
 	node_unlock(n);
 	if (!write->tells)
 		return 0;
@@ -92,6 +93,49 @@ writeback_tell_begin(struct node *n, struct writeback_tell *tell, struct deleg_r
 	node_unlock(n);
 }
 
+static bool
+tell_meets(const struct writeback_tell *tell, uint64_t off, size_t len)
+{
+	return tell->range.off < off + len && off < roundup(tell->range.end, getpagesize());
+}
+
+static bool
+has_earlier_write_locked(const struct opened *o, const struct writeback_tell *tell)
+{
+	const struct list *pos;
+
+	list_for_each (pos, page_ios(o)) {
+		const struct page_io *write = list_entry(pos, const struct page_io, link);
+
+		if (write->stored_ns != 0 && write->stored_ns <= tell->began_ns &&
+		    tell_meets(tell, write->off, write->size))
+			return true;
+	}
+	return false;
+}
+
+/* A write drops its own node's pages before it tells. If other nodes heard of their writebacks
+ * first, they would store their dirty pages without knowing of that write. */
+static void
+earlier_writes_outlast(struct node *n, const struct writeback_tell *tell)
+{
+	node_lock(n);
+	while (has_earlier_write_locked(n->opened, tell)) {
+		node_unlock(n);
+		if (job_await(&tells_of(n->opened)->list) != 0)
+			request_insist();
+		node_lock(n);
+	}
+	node_unlock(n);
+}
+
+void
+writeback_tells_wake_locked(const struct opened *o)
+{
+	if (!list_empty(&tells_of(o)->list))
+		job_wake(&tells_of(o)->list);
+}
+
 void
 writeback_tell_end(struct node *n, struct writeback_tell *tell)
 {
@@ -102,6 +146,7 @@ writeback_tell_end(struct node *n, struct writeback_tell *tell)
 	if (tell->began_ns == 0)
 		return;
 	all = tells_of(n->opened);
+	earlier_writes_outlast(n, tell);
 	rc = tell->event == PAGES_STORED ? exclusive_announce(n, range)
 					 : dfs_obj_tell(n->obj, tell->event, range);
 	node_lock(n);
@@ -112,20 +157,43 @@ writeback_tell_end(struct node *n, struct writeback_tell *tell)
 	node_close(n);
 }
 
+static bool
+has_earlier_tell_locked(const struct opened *o, uint64_t began_ns, uint64_t off, size_t len)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &tells_of(o)->list) {
+		const struct writeback_tell *tell =
+		    list_entry(pos, const struct writeback_tell, link);
+
+		if (tell->began_ns <= began_ns && tell_meets(tell, off, len))
+			return true;
+	}
+	return false;
+}
+
 static int
-tells_await_locked(struct node *n)
+tells_await_locked(struct node *n, uint64_t off, size_t len)
 {
 	const uint64_t began_ns = dfuse_now_ns();
-	struct tells *all = tells_of(n->opened);
-	const struct writeback_tell *tell;
 	int rc = 0;
 
-	while (rc == 0 && (tell = list_first(&all->list, struct writeback_tell, link)) != NULL &&
-	       tell->began_ns <= began_ns) {
+	while (rc == 0 && has_earlier_tell_locked(n->opened, began_ns, off, len)) {
 		node_unlock(n);
-		rc = job_await(&all->list);
+		rc = job_await(&tells_of(n->opened)->list);
 		node_lock(n);
 	}
+	return rc;
+}
+
+int
+writeback_tells_await_range(struct node *n, uint64_t off, size_t len)
+{
+	int rc;
+
+	node_lock(n);
+	rc = tells_await_locked(n, off, len);
+	node_unlock(n);
 	return rc;
 }
 
@@ -133,7 +201,7 @@ void
 writeback_tells_outlast(struct node *n)
 {
 	node_lock(n);
-	while (tells_await_locked(n) != 0)
+	while (tells_await_locked(n, 0, SIZE_MAX) != 0)
 		request_insist();
 	node_unlock(n);
 }
@@ -145,7 +213,7 @@ writeback_tells_await(struct node *n)
 	int rc;
 
 	node_lock(n);
-	rc = tells_await_locked(n);
+	rc = tells_await_locked(n, 0, SIZE_MAX);
 	if (rc == 0 && all->rc != 0) {
 		rc = EIO;
 		all->rc = 0;

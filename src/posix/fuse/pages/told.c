@@ -368,6 +368,12 @@ followed_writes_locked(const struct opened *o)
 	return &told_of(o)->followed;
 }
 
+bool
+drops_late_locked(const struct opened *o)
+{
+	return is_lowering_locked(o) || told_of(o)->growing;
+}
+
 /* The writebacks that a write causes show nothing of it to a program. */
 void
 told_note_seen(struct node *n, bool is_read)

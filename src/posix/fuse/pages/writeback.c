@@ -30,12 +30,14 @@ struct writeback {
 	/* Of the page delegation after the kernel has sent the pages. Only the followed writes of
 	 * this tenure had not returned by then. */
 	uint64_t tenure;
+	bool yields;        /* to every byte that another node has changed */
 	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
 };
 
 /* Under the node's lock. */
 struct conflicts {
 	uint32_t nr; /* writebacks that have failed for a write of another node, or unreported */
+	bool has_failed; /* the originals may lack some bytes that this node has stored */
 };
 
 struct mechanism writeback_mechanism = {.bytes = sizeof(struct conflicts)};
@@ -358,6 +360,36 @@ may_lack_write(const struct node *n, off_t off, size_t len)
 	return false;
 }
 
+/*
+ * dfuse drops pages for a new size when the program has gone on, so such a writeback can meet a
+ * later write that has yet to tell. Under the page delegation, any change of these pages that had
+ * returned would have dropped them, so the bytes of other nodes may count as later than the stores.
+ * Other writebacks do not assume that, because the write of a node that has died never tells.
+ */
+static bool
+must_yield_locked(const struct writeback *w)
+{
+	const struct deleg_range own = {w->off, w->off + w->size};
+	const struct opened *o = w->handle->node->opened;
+	const struct list *pos;
+
+	list_for_each (pos, followed_writes_locked(o))
+		if (deleg_ranges_meet(list_entry(pos, const struct followed_write, link)->range,
+				      own))
+			return false;
+	return drops_late_locked(o) && w->tenure != 0 &&
+	       mapping_is_covered_since(o, request_began_ns()) && !conflicts_of(o)->has_failed &&
+	       o->bypass.library_nr == 0;
+}
+
+static void
+changed_bytes_forget(struct writeback *w, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		if (w->stored[i] != w->originals[i])
+			w->originals[i] = w->pages[i];
+}
+
 /* A page with a conflict keeps its record, and nothing of it is stored. */
 static int
 changes_store(struct writeback *w, size_t len, bool *known)
@@ -370,6 +402,8 @@ changes_store(struct writeback *w, size_t len, bool *known)
 		if (known[skip / page_bytes])
 			overwritten_forget(w, skip, MIN(len, skip + page_bytes));
 	}
+	if (rc == 0 && w->yields)
+		changed_bytes_forget(w, len);
 	if (rc == 0)
 		unseen_writes_prefer(w, len);
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
@@ -381,8 +415,8 @@ changes_store(struct writeback *w, size_t len, bool *known)
 			w->conflict_off = w->off + (off_t)skip;
 	}
 	if (rc == 0)
-		rc =
-		    dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len, w->mark);
+		rc = dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len, w->mark,
+				       w->yields);
 	/* The kernel does not send what lies beyond its size. */
 	memcpy(w->originals, w->pages, w->size);
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
@@ -431,7 +465,9 @@ differences_store(struct handle *h, const char *data, size_t size, size_t len, o
 
 	node_lock(h->node);
 	w.tenure = mapping_tenure_locked(h->node);
+	w.yields = must_yield_locked(&w);
 	node_unlock(h->node);
+	w.yields &= !may_lack_write(h->node, off, len);
 	w.pages = calloc(2, w.bytes);
 	if (w.pages != NULL && known != NULL) {
 		w.originals = w.pages + w.bytes;
@@ -474,6 +510,14 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	if (rc == EAGAIN)
 		return differences_store(h, data, size, len, off, mark);
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
+}
+
+void
+writeback_note_failed(struct node *n)
+{
+	node_lock(n);
+	conflicts_of(n->opened)->has_failed = true;
+	node_unlock(n);
 }
 
 void

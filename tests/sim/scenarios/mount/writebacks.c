@@ -511,6 +511,155 @@ read_into_mapping_undoes_no_truncation(const struct kernel_conf *conf)
 	}
 }
 
+/* --- writebacks that dfuse causes beside a write --- */
+
+/* The write is about to drop a dirty page. The peer hears of nothing else until it has followed. */
+static void
+peer_hears_write_first(const struct io *write, struct task *writer)
+{
+	peer_stall(true);
+	task_release(writer);
+	task_sleep(200 * MS);
+	CHECK(other_byte(30) == 's' && peer_heard_end() == write->off + write->len);
+	peer_stall(false);
+	task_join(writer);
+	CHECK(sys_msync(write->file) == 0 && peer_heard_end() == PAGE);
+}
+
+static void
+direct_write_tells_before_writeback(const struct kernel_conf *conf)
+{
+	struct io write = {sys_open(O_WRONLY), 100, "w", 1};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer;
+
+	peer_map();
+	writer = task_start_held(pwrite_run, &write, AT_REQUEST);
+	CHECK(mapped_store(f, 30, 's') == 0);
+	peer_hears_write_first(&write, writer);
+}
+
+/* Such a kernel writes the page back before it sends the write. The peer may be storing its own. */
+static void
+direct_write_follows_told_writeback(const struct kernel_conf *conf)
+{
+	struct io write = {sys_open(O_WRONLY), 100, "w", 1};
+	struct task *writer;
+
+	peer_map();
+	CHECK(mapped_store(mapped(O_RDWR), 30, 's') == 0);
+	peer_stall(true);
+	writer = task_start(pwrite_run, &write);
+	task_sleep(200 * MS);
+	CHECK(peer_heard_end() == PAGE && other_byte(100) == FILL);
+	peer_stall(false);
+	CHECK(task_ends_within(writer, 100 * MS) && other_byte(100) == 'w');
+}
+
+static void
+cached_write_tells_before_writeback(const struct kernel_conf *conf)
+{
+	struct io write = {mapped(O_RDWR), 100, "w", 1};
+	struct task *writer;
+
+	peer_map();
+	CHECK(mapped_load(write.file, 10) == FILL);
+	writer = task_start_held(pwrite_run, &write, AT_WRITE_COPIED);
+	other_write(20, "o", 1);
+	CHECK(mapped_store(write.file, 30, 's') == 0);
+	peer_hears_write_first(&write, writer);
+}
+
+/* Truncate the file behind off, and store two bytes there. Returns the thread that has lowered the
+ * size, and has yet to drop their page. */
+static struct task *
+store_after_truncation(struct file *f, off_t off)
+{
+	CHECK(mapped_load(f, 0) == FILL);
+	other_truncate(off + 100);
+	task_sleep(200 * MS);
+	own_task_trap(AT_PAGE_DROP);
+	CHECK(mapped_store(f, off, 's') == 0 && mapped_store(f, off + 1, 's') == 0);
+	return own_task_await();
+}
+
+/* The peer's write has yet to tell. It overwrites one of the two bytes, and the one before them.
+ * Without a delay it comes before the drop. */
+static void
+write_beside_drop(struct file *f, off_t off, struct task *dropper, uint64_t delay_ns)
+{
+	if (delay_ns > 0) {
+		task_release(dropper);
+		task_sleep(delay_ns);
+	}
+	peer_write_untold(off - 1, "ww", 2);
+	if (delay_ns == 0)
+		task_release(dropper);
+	task_join(dropper);
+	CHECK(sys_msync(f) == 0 && other_byte(off - 1) == 'w' && other_byte(off) == 'w');
+	CHECK(other_byte(off + 1) == 's' && mapped_load(f, off) == 'w');
+}
+
+static void
+write_beats_store_after_truncation(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	for (off_t i = 0; i < 16; i++) {
+		const off_t off = (39 - 2 * i) * PAGE + 10;
+
+		write_beside_drop(f, off, store_after_truncation(f, off), i * 20000);
+	}
+}
+
+static void
+write_beats_store_after_extension(const struct kernel_conf *conf)
+{
+	struct io extension = {.off = ARRAY_BYTES, .data = filled, .len = 1000};
+	struct file *f = mapped(O_RDWR);
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	dropper = trap_spring(AT_NOTIFICATION, other_write_run, &extension, &writer);
+	while (kernel_size() == ARRAY_BYTES) {
+		own_task_trap(AT_NOTIFICATION);
+		task_release(dropper);
+		dropper = own_task_await();
+	}
+	task_join(writer);
+	CHECK(mapped_store(f, ARRAY_BYTES + 10, 's') == 0 &&
+	      mapped_store(f, ARRAY_BYTES + 11, 's') == 0);
+	write_beside_drop(f, ARRAY_BYTES + 10, dropper, 0);
+}
+
+static void
+store_follows_write_of_dead_node(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_load(f, 10) == FILL);
+	peer_write_untold(10, "p", 1);
+	task_sleep(100 * MS);
+	CHECK(mapped_store(f, 10, 's') == 0 && sys_msync(f) == 0 && other_byte(10) == 's');
+}
+
+/* The write returns when the node's lease has ended, and the store comes after that. */
+static void
+late_drop_keeps_store_after_outage(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+	struct task *dropper = store_after_truncation(f, CUT);
+
+	mounter_cut(true);
+	other_write(CUT, "w", 1);
+	CHECK(mapped_store(f, CUT, 't') == 0);
+	task_release(dropper);
+	task_sleep(1000 * MS);
+	mounter_cut(false);
+	task_join(dropper);
+	CHECK(sys_msync(f) == 0 && other_byte(CUT) == 't' && other_byte(CUT + 1) == 's');
+}
+
 /* --- small files --- */
 
 enum { SMALL_PAGE_NR = 8 };
@@ -588,6 +737,13 @@ const struct scene writeback_scenes[] = {
     SCENE(growing_page_keeps_store),
     SCENE(writeback_undoes_no_truncation),
     SCENE(read_into_mapping_undoes_no_truncation, .fits = traces_callers),
+    SCENE(direct_write_tells_before_writeback),
+    SCENE(direct_write_follows_told_writeback, .fits = maps_direct_files),
+    SCENE(cached_write_tells_before_writeback, .fits = caches_writes),
+    SCENE(write_beats_store_after_truncation, .fits = reaches_its_mount),
+    SCENE(write_beats_store_after_extension),
+    SCENE(store_follows_write_of_dead_node),
+    SCENE(late_drop_keeps_store_after_outage, .fits = reaches_its_mount),
     SMALL_SCENE(writeback_undoes_no_small_truncation),
     SMALL_SCENE(later_write_beats_store_in_small_file),
     {},

@@ -254,7 +254,7 @@ merger_run(void *arg)
 		for (int c = m->parity; c < CELLS_MAX; c += 2)
 			m->data[c] = turn;
 		do
-			rc = dc_array_merge(m->oh, m->data, m->original, 0, CELLS_MAX, 0);
+			rc = dc_array_merge(m->oh, m->data, m->original, 0, CELLS_MAX, 0, false);
 		while (rc == -DER_AGAIN);
 		SC_RC(rc);
 		SC_CHECK(transfer(m->oh, m->original, 0, CELLS_MAX, false) == CELLS_MAX);
