@@ -6,7 +6,7 @@ default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump takeover_agent_restart
 full_tests takeover_hidden_effects takeover_slow takeover_late_keeper takeover_overloaded takeover_contested_locks takeover_given_up_lock
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
-full_tests takeover_answered takeover_read_only
+full_tests takeover_answered takeover_just_read takeover_read_only
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
 
@@ -600,6 +600,31 @@ takeover_answered() { # without resending, a request that dfuse has answered jus
 		    fcntl.lockf(other, fcntl.LOCK_UN)
 	PY
 	serves "$keeper"
+	unmount "$m.other"
+	unmount "$m"
+}
+
+takeover_just_read() { # without resending, a successor serves what dfuse has read as it died
+	local setlkw=33 release=18 interrupt=36 status=0
+	gcc -Wall -Werror -shared -fPIC -o reading.so "$root/tests/cluster/programs/last_request.c" -ldl
+	DAOS_TEST_KERNEL=5.14 REQUEST_ARMED=$PWD/request LD_PRELOAD=$PWD/reading.so mount_at just_read
+	mkdir "$m.other"
+	dfuse -m "$m.other" --pool tank --cont just_read
+	exec 7>"$m/locked"
+	ln -s $setlkw request
+	flock 7
+	not test -L request
+	not flock -n "$m.other/locked" true
+	ln -s $release request
+	exec 7>&-
+	eventually not test -L request
+	exec 7>"$m.other/locked"
+	flock -w 60 7
+	ln -s $interrupt request
+	timeout -s KILL 60 flock -w 3 -E 9 "$m/locked" true 7>&- || status=$?
+	[ $status = 9 ]
+	not test -L request
+	exec 7>&-
 	unmount "$m.other"
 	unmount "$m"
 }

@@ -277,6 +277,7 @@ void
 request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer *buffer)
 {
 	bool large = buffer != NULL && in->len > COPY_MAX;
+	struct saved_request *saved = journal_begin(in);
 	/* NOLINTNEXTLINE: in is never NULL */
 	struct job *job = malloc(sizeof(*job) + (large ? 0 : in->len));
 
@@ -286,7 +287,7 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 				    .unique = in->unique,
 				    .began_ns = dfuse_now_ns(),
 				    .absence_nr = dc_absence_nr(),
-				    .saved = journal_begin(in),
+				    .saved = saved,
 				    .optional = has_caller(in)};
 		if (is_awaited(in->opcode)) {
 			kernel_cache_applied(w->d, (pid_t)in->pid, job->began_ns);

@@ -10,6 +10,8 @@
 /* Of Linux 6.9: the notification, and the mark in the id of a request that comes again. */
 enum { NOTIFY_RESEND = 7 };
 #define UNIQUE_RESENT (1ULL << 63)
+/* The mark that turns the id of a request into that of its interrupt. */
+#define UNIQUE_INTERRUPT 1ULL
 
 enum {
 	BUCKET_NR = 1024,
@@ -25,6 +27,9 @@ static struct {
 	struct bucket buckets[BUCKET_NR];
 	_Atomic uint32_t nr;
 } journal = {.buckets = {[0 ... BUCKET_NR - 1] = {.lock = PTHREAD_MUTEX_INITIALIZER}}};
+
+/* The record into which this thread reads, until a request that needs an answer keeps it. */
+static _Thread_local struct saved_request *arrival;
 
 static struct bucket *
 bucket_of(uint64_t unique)
@@ -60,22 +65,54 @@ link_of_locked(uint64_t unique)
 	return link;
 }
 
-/* A kernel that cannot resend writes the header straight into the state. Otherwise a crash right
- * after the read would leave a request that nobody can answer. */
+/* The kernel can give up between two pages when the reader is killed, so the request lies in one.
+ */
+static struct saved_request *
+arrival_create(void)
+{
+	struct saved_request *s = record_alloc(sizeof(*s));
+	const size_t page_bytes = getpagesize();
+
+	if (s == NULL)
+		return NULL;
+	if (record_off(&s->request) % page_bytes + sizeof(s->request) > page_bytes) {
+		struct saved_request *other = arrival_create();
+
+		record_free(s);
+		return other;
+	}
+	s->start_nr = state_get()->start_nr;
+	s->head.kind = RECORD_REQUEST;
+	return s;
+}
+
+/* Read a request into buf, so that its beginning is also at head. */
+static ssize_t
+read_through(void *head, size_t head_bytes, char *buf, size_t bytes)
+{
+	const struct iovec iov[] = {{head, head_bytes}, {buf + head_bytes, bytes - head_bytes}};
+	const ssize_t len = readv(state_get()->device_fd, iov, 2);
+
+	memcpy(buf, head, head_bytes);
+	return len;
+}
+
+/* A kernel that cannot resend writes the request straight into its record. Otherwise a crash right
+ * after the read would lose it, and with a release the end of a lock. A full state has room only
+ * for the header. */
 ssize_t
 journal_read(uint32_t thread_idx, void *buf, size_t bytes)
 {
 	struct state *state = state_get();
-	struct fuse_in_header *in = &state->arriving[thread_idx];
-	const struct iovec iov[] = {{in, sizeof(*in)},
-				    {(char *)buf + sizeof(*in), bytes - sizeof(*in)}};
-	ssize_t len;
 
 	if (state->resends)
 		return read(state->device_fd, buf, bytes);
-	len = readv(state->device_fd, iov, 2);
-	memcpy(buf, in, sizeof(*in));
-	return len;
+	if (arrival == NULL)
+		arrival = arrival_create();
+	if (arrival == NULL)
+		return read_through(&state->arriving[thread_idx], sizeof(*state->arriving), buf,
+				    bytes);
+	return read_through(&arrival->request, sizeof(arrival->request), buf, bytes);
 }
 
 struct saved_request *
@@ -94,6 +131,9 @@ journal_begin(const struct fuse_in_header *in)
 		INVARIANT(s->start_nr != state_get()->start_nr &&
 			  s->request.in.opcode == in->opcode && s->request.in.nodeid == in->nodeid);
 		s->crash_nr++;
+	} else if (arrival != NULL && arrival->request.in.unique == in->unique) {
+		s = *link = arrival;
+		arrival = NULL;
 	} else if ((s = *link = record_alloc(sizeof(*s))) != NULL) {
 		memcpy(&s->request, in, MIN(in->len, sizeof(s->request)));
 	}
@@ -156,6 +196,15 @@ device_send(uint64_t unique, int code, const void *body, size_t bytes)
 	return device_write(state_get()->device_fd, iov, 2) >= 0;
 }
 
+/* The predecessor may have read the request's interrupt. After EAGAIN the kernel sends that again,
+ * if there was one. */
+static void
+replay(const struct fuse_in_header *in)
+{
+	device_send(in->unique | UNIQUE_INTERRUPT, -EAGAIN, NULL, 0);
+	request_replay(in);
+}
+
 void
 journal_resume(void)
 {
@@ -165,6 +214,10 @@ journal_resume(void)
 	while ((s = record_next(s, RECORD_REQUEST)) != NULL) {
 		const struct fuse_in_header *in = &s->request.in;
 
+		if (!needs_answer(in->opcode)) {
+			record_free(s);
+			continue;
+		}
 		if (state->resends ? state->start_nr - s->start_nr > STARTS_MAX
 				   : !is_replayed(in->opcode) || s->intent.is_answered) {
 			device_send(in->unique,
@@ -174,7 +227,7 @@ journal_resume(void)
 		}
 		*link_of_locked(in->unique) = s;
 		if (!state->resends)
-			request_replay(in);
+			replay(in);
 	}
 	if (state->resends) {
 		device_send(0, NOTIFY_RESEND, NULL, 0);

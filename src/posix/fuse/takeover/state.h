@@ -174,7 +174,7 @@ struct state {
 	_Atomic uint64_t unstored;
 	uint32_t loss_nr;
 	struct short_request init;
-	struct fuse_in_header arriving[STATE_THREAD_MAX]; /* what each thread has read last */
+	struct fuse_in_header arriving[STATE_THREAD_MAX]; /* the last that got no record */
 	char mountpoint[PATH_MAX], program[PATH_MAX], next_program[PATH_MAX];
 };
 
