@@ -329,6 +329,7 @@ struct dfs_open {
 	_Atomic bool paged;         /* another mount may have the page delegation */
 	_Atomic bool kept;          /* it has had an open delegation since it had a name */
 	_Atomic bool lent;          /* helpers write under the write delegation (dfs_obj_lend()) */
+	_Atomic uint32_t *lease_ms; /* theirs, from dfs_obj_lend_publish(); under inode_lock() */
 	_Atomic bool appended; /* the mount has appended to it, and nobody else was writing it */
 	bool at_home_asked;
 	bool named_though_freed; /* its home has allowed a removal that has not taken place */

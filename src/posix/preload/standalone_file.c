@@ -468,6 +468,7 @@ standalone_stream(const char *path, const char *mode, FILE **stream)
 	CALL c = {.fd = AT_FDCWD, .path = path, .work = work_open, .mode = 0666};
 	int fd;
 
+	lazy_end_at(AT_FDCWD, path);
 	if (!standalone_configured() || path == NULL || mode[0] == '\0' ||
 	    strchr("rwa", mode[0]) == NULL)
 		return false;

@@ -279,6 +279,9 @@ body_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const struc
 	if (inode->dfs->serves && (e->flags & E_SMALL) != 0 && body != NULL)
 		body_version_note_locked(inode, e, body);
 	atomic_store(&o->settled, (e->flags & E_SETTLED) != 0);
+	/* Helpers compare their lease with a coarse clock, which lags this one. */
+	if (o->settled && o->lease_ms != nullptr)
+		*o->lease_ms = (uint32_t)((mono_ns() - SECOND_NS) / MS_NS);
 	if ((e->flags & E_SMALL) == 0 || e->body_len == 0) {
 		free(o->copy);
 		o->copy = NULL;

@@ -252,8 +252,23 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 }
 
 void
+dfs_obj_lend_publish(dfs_obj_t *obj, _Atomic uint32_t *lease_ms, uint64_t until_ns)
+{
+	struct dfs_open *o = obj->inode->open;
+
+	inode_lock(obj->inode);
+	o->lease_ms = lease_ms;
+	if (!o->settled)
+		*lease_ms = (uint32_t)(until_ns / MS_NS);
+	inode_unlock(obj->inode);
+}
+
+void
 dfs_obj_lend_end(dfs_obj_t *obj)
 {
+	inode_lock(obj->inode);
+	obj->inode->open->lease_ms = nullptr;
+	inode_unlock(obj->inode);
 	own_change_note(obj->inode);
 	obj->inode->open->lent = false;
 }

@@ -457,7 +457,7 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	n->mode = mode;
 	publish_locked(n);
 	if (until_ns != 0)
-		n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
+		dfs_obj_lend_publish(h->obj, &n->opened->bypass.file->write_ms, until_ns);
 	node_unlock(n);
 	caches_drop(req, n);
 }
