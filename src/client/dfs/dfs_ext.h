@@ -154,8 +154,8 @@ int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
 /* Let the file's time follow its array again, before they write. If they changed the entry
  * themselves, that would recall the mount's delegation of the directory. */
 int dfs_obj_unsettle(dfs_obj_t *obj);
-/* Store that time where the helpers read it, in milliseconds. Until dfs_obj_lend_end(), the mount
- * ends this lease whenever the file's time is settled, because that would hide their writes. */
+/* Give the helpers the lease that dfs_obj_lend() has returned. Until dfs_obj_lend_end(), the mount
+ * ends it whenever the file's time is settled, because that would hide their writes. */
 void dfs_obj_lend_publish(dfs_obj_t *obj, _Atomic uint32_t *lease_ms, uint64_t until_ns);
 void dfs_obj_lend_end(dfs_obj_t *obj);
 /* Make the changes of the inode that the first write of the array needs. */
