@@ -6,7 +6,7 @@ default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump takeover_agent_restart
 full_tests takeover_hidden_effects takeover_slow takeover_late_keeper takeover_overloaded takeover_contested_locks takeover_given_up_lock
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
-full_tests takeover_answered takeover_just_read takeover_read_only
+full_tests takeover_answered takeover_just_read takeover_failed_open takeover_read_only
 
 setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
 
@@ -626,6 +626,21 @@ takeover_just_read() { # without resending, a successor serves what dfuse has re
 	not test -L request
 	exec 7>&-
 	unmount "$m.other"
+	unmount "$m"
+}
+
+takeover_failed_open() { # without resending, an open that fails in a crash leaves no open file
+	all_closed() { daos filesystem query "$m" | grep 'Open files: 0$'; }
+	gcc -Wall -Werror -shared -fPIC -o opening.so "$root/tests/cluster/programs/last_open.c" -ldl
+	DAOS_TEST_KERNEL=5.14 OPEN_ARMED=$PWD/open LD_PRELOAD=$PWD/opening.so mount_at unopened
+	for _ in create open; do
+		touch open
+		fails_with 'Input/output error' dd if=/dev/null of="$m/file"
+		eventually all_closed
+	done
+	touch open
+	fails_with 'Input/output error' ls "$m"
+	[ "$(ls "$m")" = file ]
 	unmount "$m"
 }
 

@@ -205,6 +205,25 @@ replay(const struct fuse_in_header *in)
 	request_replay(in);
 }
 
+/* The kernel does not know the handle of an open that has failed, so the request becomes its
+ * release. False: it has opened nothing. */
+static bool
+release_substitute(struct saved_request *s)
+{
+	const struct saved_handle *opened = s->intent.fh != 0 ? fh_record(s->intent.fh) : NULL;
+	const struct fuse_release_in release = {.fh = s->intent.fh};
+	struct fuse_in_header *in = &s->request.in;
+
+	if (opened == NULL)
+		return false;
+	memcpy(s->request.body, &release, sizeof(release));
+	in->len = sizeof(*in) + sizeof(release);
+	in->nodeid = opened->node_id;
+	atomic_signal_fence(memory_order_seq_cst);
+	in->opcode = in->opcode == FUSE_OPENDIR ? FUSE_RELEASEDIR : FUSE_RELEASE;
+	return true;
+}
+
 void
 journal_resume(void)
 {
@@ -220,10 +239,13 @@ journal_resume(void)
 		}
 		if (state->resends ? state->start_nr - s->start_nr > STARTS_MAX
 				   : !is_replayed(in->opcode) || s->intent.is_answered) {
-			device_send(in->unique,
-				    s->intent.is_answered ? s->intent.answer_code : -EIO, NULL, 0);
-			record_free(s);
-			continue;
+			const int code = s->intent.is_answered ? s->intent.answer_code : -EIO;
+
+			if (!device_send(in->unique, code, NULL, 0) || state->resends ||
+			    !release_substitute(s)) {
+				record_free(s);
+				continue;
+			}
 		}
 		*link_of_locked(in->unique) = s;
 		if (!state->resends)
