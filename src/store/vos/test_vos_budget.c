@@ -1,5 +1,6 @@
 /* Several pools within one budget of memory. */
 #include "base/time_units.h"
+#include "runtime/sim.h"
 #include "store/budget/budget.h"
 #include "store/vos/test_vos_frame.h"
 
@@ -199,10 +200,17 @@ static void
 test_scattered_read_does_not_wait(void **state)
 {
 	struct pools p = {0};
+	struct sim *sim;
+
+	assert_int_equal(sim_create(1, &sim), 0);
+	const struct xs_conf simulated = {.name = "test", .env = sim_env_create(sim, 0), .cpu = -1};
 
 	tpool_init(&p.t, 128 * MIB, 16 * MIB);
+	xs_destroy(p.t.xs);
+	assert_int_equal(xs_create(&simulated, &p.t.xs), 0);
 	tpool_run(&p.t, scattered, &p);
 	tpool_fini(&p.t);
+	sim_destroy(sim);
 }
 
 int
