@@ -121,6 +121,7 @@ begin_lint() {
 	on_debian_12 || { count skip "lint (runs on Debian 12 only)"; return; }
 	local depth=()
 	[ $long = 1 ] || depth+=(--no-analyzer)
+	[ $full = 1 ] || depth+=(--no-sourced)
 	configure gcc && begin_step lint "${idly[@]}" tools/lint.py "${depth[@]}" "${unreleased[@]}"
 }
 part_lint() { begin_lint && finish lint; }

@@ -7,6 +7,7 @@ The exit status is 1 if there is a finding, 2 if the tool cannot run, and 77 if 
 """
 import argparse
 import functools
+import io
 import json
 import os
 import re
@@ -25,6 +26,8 @@ ROOT = Path(__file__).resolve().parent.parent
 # A sixth of the analyzer's default budget for one function, so that a file takes about a second.
 TIDY_FLAGS = ["-xc", "-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 MOVED_LINE = r"^#(include |ifndef \w+_H$|define \w+_H$)"
+# These findings need the files that a script reads: a missing file, and variables that are unused, unset or misspelt.
+SHELLCHECK_ALONE = ["--norc", "--exclude=SC1090,SC1091,SC2034,SC2153,SC2154,SC2317"]
 TIDY_BATCH = 12  # files in one run
 MYPY = ["mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--ignore-missing-imports", "--follow-imports=silent",
         "--no-site-packages", "--scripts-are-modules", "--no-error-summary", "--cache-dir=build/mypy"]
@@ -79,25 +82,28 @@ def c_code(text: str) -> list[str]:
     return re.sub(r"""(?s)/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'""", keep, text).split()
 
 
-def has_only_new_comments(name: str, old_object: str) -> bool:
-    if not name.endswith((".c", ".h")) or not os.path.isfile(name):
-        return False
-    old = subprocess.run(["git", "show", old_object], capture_output=True, text=True, errors="replace")
-    return old.returncode == 0 and c_code(old.stdout) == c_code(Path(name).read_text(errors="replace"))
+def texts_in(commit: str, names: list[str]) -> list[str]:
+    """The contents of these files in the commit, from one process. A file that it lacks is empty."""
+    wanted = "".join(f"{commit}:{name}\n" for name in names)
+    out = io.BytesIO(subprocess.run(["git", "cat-file", "--batch"], input=os.fsencode(wanted), check=True, stdout=subprocess.PIPE).stdout)
+    sizes = (out.readline().split()[-1] for _ in names)
+    return ["" if size == b"missing" else out.read(int(size) + 1).decode(errors="replace") for size in sizes]
 
 
 def changed_since(commit: str) -> set[str]:
     """The files with other code than in the commit. A move does not count, and neither do the includes and guards that it changes."""
     fields = iter(git("diff", "-M", "--numstat", f"-I{MOVED_LINE}", commit))
-    changed = set()
+    old_names = {}
     for field in fields:
         added, removed, name = field.split("\t")
         old_name = name
         if not name:  # the old and the new name follow
             old_name, name = next(fields), next(fields)
-        if (added, removed) != ("0", "0") and not has_only_new_comments(name, f"{commit}:{old_name}"):
-            changed.add(name)
-    return changed
+        if (added, removed) != ("0", "0"):
+            old_names[name] = old_name
+    c = [name for name in old_names if name.endswith((".c", ".h")) and os.path.isfile(name)]
+    old_texts = texts_in(commit, [old_names[name] for name in c])
+    return set(old_names) - {name for name, old in zip(c, old_texts) if c_code(old) == c_code(Path(name).read_text(errors="replace"))}
 
 
 def unreleased(files: list[str]) -> list[str]:
@@ -175,7 +181,7 @@ def combine(by_unit: dict[str, list[str]], flags: CFlags, build: Path) -> None:
             by_unit[str(path)] = [file for _, name in members for file in by_unit.pop(name)]
 
 
-def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
+def commands(files: list[str], build: Path, analyzer: bool, sourced: bool) -> list[list[str]]:
     c, python, shell = ([name for name in files if language(name) == wanted] for wanted in ("c", "python", "shell"))
     result = []
     if c:
@@ -203,7 +209,7 @@ def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
     for path in map(Path, typed):
         by_folder.setdefault("" if path.with_name("__init__.py").exists() else str(path.parent), []).append(str(path))
     result += [[*MYPY, *names] for names in by_folder.values()]
-    result += [["shellcheck", "--format=gcc", name] for name in shell]
+    result += [["shellcheck", "--format=gcc", *([] if sourced else SHELLCHECK_ALONE), name] for name in shell]
     return result
 
 
@@ -222,6 +228,7 @@ def main() -> int:
     parser.add_argument("--build", type=Path, default=ROOT / "build/quick", help="the build directory (default: build/quick)")
     parser.add_argument("--list", action="store_true", help="print the files, and lint nothing")
     parser.add_argument("--no-analyzer", action="store_true", help="omit clang's static analyzer, which takes two thirds of the time")
+    parser.add_argument("--no-sourced", action="store_true", help="check each shell script without the files that it reads")
     parser.add_argument("--unreleased", action="store_true", help="omit the files that have not changed since the latest release")
     parser.add_argument("files", nargs="*", type=Path, help="lint these, whether they are old or new")
     args = parser.parse_args()
@@ -239,7 +246,7 @@ def main() -> int:
         return 0
     failed = 0
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        for text in pool.map(findings, commands(files, build, not args.no_analyzer)):
+        for text in pool.map(findings, commands(files, build, not args.no_analyzer, not args.no_sourced)):
             print(text, end="", flush=True)
             failed += bool(text)
     print(f"lint: {len(files)} files, {'see the findings above' if failed else 'no findings'}")

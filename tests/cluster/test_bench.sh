@@ -2,7 +2,7 @@
 # dmg system bench and daos container bench. Where a test checks a rate, the kernel holds the drive or link far below what any machine can do.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-default_tests bench_of_container
+full_tests bench_of_container
 full_tests bench_of_container_refused bench_of_container_ended bench_of_local_system bench_killed bench_of_roles bench_names_slow_parts
 full_tests bench_of_site_mount
 long_tests bench_of_container_frozen bench_of_even_system

@@ -2,7 +2,8 @@
 # Redundancy that nobody has asked for, and classes that are too wide for the quickstart's system.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests guides_job weaker_classes
+default_tests guides_job
+full_tests weaker_classes
 full_tests weaker_classes_elsewhere pool_grows named_rd_fac_is_kept narrowing
 full_tests copies_tell df_says_what_fits df_after_shrinking snapshots_hold promises one_finding_on_top default_by_domains
 

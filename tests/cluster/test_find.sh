@@ -2,7 +2,7 @@
 # daos filesystem find, du and scan, compared with GNU's tools on the mount.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests find_agrees du_agrees find_in_snapshots find_bad_input
+full_tests find_agrees du_agrees find_in_snapshots find_bad_input
 full_tests find_as_user find_many
 
 # A seeded tree with small, large, sparse and linked files, odd names, owners, modes and times.

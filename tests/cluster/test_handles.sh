@@ -3,8 +3,11 @@
 # that die, eviction. Also who owns a new pool, and a user who may only read.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests pool_of_caller reader_only killed_programs agent_restart evictions
-default_tests job_start shared_rights shared_ends shared_successor shared_unknown lone_processes
+default_tests pool_of_caller reader_only
+full_tests killed_programs
+default_tests agent_restart evictions
+default_tests job_start
+full_tests shared_rights shared_ends shared_successor shared_unknown lone_processes
 full_tests dead_node shared_files_of_killed
 full_tests many_handles
 

@@ -2,7 +2,7 @@
 # Servers as sites have them: busy and unusable drives, no system disk, Intel VMD, and several interfaces in one subnet.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-default_tests diskless_server
+full_tests diskless_server
 full_tests busy_drive unusable_drives control_device_spares dir_in_memory freed_space_discarded behind_vmd one_subnet
 full_tests large_write_unit log_from_tier log_on_own_drive
 

@@ -2,9 +2,11 @@
 # What a site puts around a job: modules, launch scripts, prologue and epilogue, and the examples.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests modules job_nodes launch_on_nodes clean_up_forms
+full_tests modules job_nodes launch_on_nodes clean_up_forms
 full_tests launch_options launch_two_users job_hooks
-default_tests script_of_the_manual example_job example_programs
+full_tests script_of_the_manual
+default_tests example_job
+full_tests example_programs
 full_tests job_array
 full_tests job_hooks_busy job_hooks_requeued
 mountless_tests job_nodes

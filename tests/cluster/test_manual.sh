@@ -3,8 +3,9 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests tutorial findings_are_explained
-default_tests page_production page_safety page_containers page_mpi page_snapshots page_copying page_quotas page_pools page_sharing
-default_tests page_monitoring page_troubleshooting page_maintenance page_data_loss # the last one damages the system
+default_tests page_safety page_quotas page_pools
+full_tests page_production page_containers page_mpi page_snapshots page_copying page_sharing
+full_tests page_monitoring page_troubleshooting page_maintenance page_data_loss # the last one damages the system
 full_tests page_upgrade
 mountless_tests findings_are_explained
 

@@ -2,7 +2,7 @@
 # What a new user meets: one form of address for all commands, the examples of --help, and the reasons why a job is slow.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests addresses help_examples why_slow own_limits
+full_tests addresses help_examples why_slow own_limits
 full_tests what_would_help
 
 addresses() {

@@ -2,7 +2,8 @@
 # A system without any mount, as in a plain Docker container: the first run, a kill, and a rebuild.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests first_run_without_mount killed_without_mount rebuilt_without_mount
+default_tests first_run_without_mount
+full_tests killed_without_mount rebuilt_without_mount
 mountless_tests first_run_without_mount killed_without_mount rebuilt_without_mount
 export DAOS_TEST_NO_MOUNT=1
 

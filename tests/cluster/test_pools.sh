@@ -2,7 +2,7 @@
 # Space in a pool, and the properties that control its use.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests full_pool
+full_tests full_pool
 full_tests checkpoints thresholds
 full_tests given_back
 

@@ -2,7 +2,8 @@
 # pydaos, as an ordinary user who has loaded the module. The programs are in python/.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests python_local_env python_dicts python_files python_saves python_shared
+default_tests python_local_env python_dicts python_saves
+full_tests python_files python_shared
 full_tests python_pandas python_torch python_ranks python_distributed python_tensors python_arrays python_newer python_wheel python_full_pool
 
 setup() {

@@ -13,8 +13,12 @@ setup() { # first_run starts the system itself
 	cp -a "$tree" "$mnt/tree"
 }
 
-first_run() { # a system from nothing, with several thousand files copied and compared
-	qs --ranks 4 --size 4GiB | tee said
+first_run() { # a system from nothing, with files copied and compared: several thousand in the full tier
+	if [ -n "${DAOS_TEST_FULL:-}" ]; then
+		qs --ranks 4 --size 4GiB
+	else
+		daos-local start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 4 --size 4GiB --copy "$small_tree"
+	fi | tee said
 	grep 'rd_fac 1, the default for 4 fault domains' said
 	grep 'ranks share one disk' said
 	grep 'killing the engine of rank' said

@@ -2,7 +2,7 @@
 # Pools that grow, and ranks that leave the system.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests full_pool_grows
+full_tests full_pool_grows
 full_tests resize_refusals grows_without_a_rank ranks_removed
 
 setup() {

@@ -2,7 +2,7 @@
 # Systems of several servers, each in namespaces of its own, set up as docs/setup/servers.md says.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-default_tests two_servers
+full_tests two_servers
 full_tests server_order slow_first_server ipv6_servers wiped_first_server taken_ports opaque_addresses
 
 setup() { :; }

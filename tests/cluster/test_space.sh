@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 without_redundancy "the tests compare the space of named classes with that of one copy"
 
-default_tests chunks_fit migrate_refusals
+full_tests chunks_fit migrate_refusals
 full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_sparse migrate_backup migrate_warns migrate_leaves_room class_widens fills_evenly one_file_fills
 
 m=$work/m

@@ -15,7 +15,9 @@ fail() {
 python3 "$here/headers.py" check
 python3 "$here/headers.py" versions >"$dir/versions"
 current=""
-for sample in "$here"/samples/*; do
+mapfile -t samples < <(printf '%s\n' "$here"/samples/* | sort -V)
+[ -z "${DAOS_TEST_BRIEF:-}" ] || samples=("${samples[0]}" "${samples[@]: -3}") # the oldest and the newest three
+for sample in "${samples[@]}"; do
 	name=samples/${sample##*/}
 	if cmp -s "$dir/versions" "$sample/versions.txt"; then current=$name; fi
 	rm -rf "$dir/scm"

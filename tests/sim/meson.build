@@ -41,7 +41,7 @@ test('sim_devices',
 test_sim_busy = executable('test_sim_busy', 'scenarios/fair/test_busy.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_busy_shared', test_sim_busy, args: 'shared-drive', env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_busy', test_sim_busy, args: ['reads', 'slow', 'slow-unprotected'],
-  env: unperturbed, suite: 'sim', timeout: 300)
+  env: unperturbed, suite: ['sim', 'full'], timeout: 300)
 test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_fair_checkpoints', test_sim_fair, args: ['one-log', 'checkpoints', 'pages-beside-log'], env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test('sim_fair', test_sim_fair, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
@@ -55,7 +55,7 @@ test('sim_limits_storms', test_sim_limits, args: 'storm', env: long_run + {'SIM_
 test('sim_limits_storms_many', test_sim_limits, args: 'storm', env: long_run + {'SIM_FIRST': '51', 'SIM_RUNS': sim_plain ? '250' : '4'},
   suite: ['sim', 'long'], timeout: 1200)
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
+  env: unperturbed, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
   'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c', 'scenarios/heal/waits.c', 'scenarios/heal/refill.c', 'scenarios/heal/exclusion.c', 'scenarios/heal/removal.c',
   dependencies: sim_cluster_dep)
@@ -89,14 +89,14 @@ test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 
 test('sim_pairs_new_seeds', test_sim_pairs, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '144' : '2'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_unrepaired', executable('test_sim_unrepaired', 'scenarios/pairs/test_unrepaired.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_many', test_sim_pairs, env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_reach', executable('test_sim_reach', 'scenarios/test_reach.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200)
+  suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_leases',
   executable('test_sim_leases', 'scenarios/test_leases.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
   suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
@@ -105,26 +105,26 @@ test('sim_revoke', executable('test_sim_revoke', 'scenarios/test_revoke.c', depe
 test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'scenarios/test_groups.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_wide = executable('test_sim_wide', 'scenarios/scale/test_wide.c', dependencies: sim_cluster_dep)
-test('sim_wide', test_sim_wide, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600, priority: 10)
+test('sim_wide', test_sim_wide, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_wide_many', test_sim_wide, env: {'SIM_FIRST': '3', 'SIM_RUNS': '30'}, suite: ['sim', 'full'], timeout: 1200)
 test('sim_failed_write', executable('test_sim_failed_write', 'scenarios/scale/test_failed_write.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: 600)
+  suite: ['sim', 'full'], timeout: 600)
 test_sim_interrupted = executable('test_sim_interrupted', 'scenarios/scale/test_interrupted.c', dependencies: sim_cluster_dep)
 test('sim_interrupted', test_sim_interrupted, suite: ['sim', 'full'], timeout: 600)
 test('sim_interrupted_many', test_sim_interrupted, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
 foreach name : ['deaths', 'races', 'room', 'costs']
   program = executable('test_sim_long_writes_' + name, 'scenarios/long_writes/test_@0@.c'.format(name), dependencies: sim_cluster_dep)
-  test('sim_long_writes_' + name, program, suite: 'sim', timeout: 600)
+  test('sim_long_writes_' + name, program, suite: ['sim'] + (name in ['races', 'room'] ? ['full'] : []), timeout: 600)
   test('sim_long_writes_@0@_many'.format(name), program, env: {'SIM_FIRST': '3', 'SIM_RUNS': '76'}, suite: ['sim', 'full'], timeout: 3000)
 endforeach
 test('sim_rewritten', executable('test_sim_rewritten', 'scenarios/scale/test_rewritten.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'full'], timeout: 600)
 test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test_small_punch.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: 600)
+  suite: ['sim', 'full'], timeout: 600)
 test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: 600)
+  suite: ['sim', 'full'], timeout: 600)
 test('sim_costs', executable('test_sim_costs', 'scenarios/scale/test_costs.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: 600)
 test_sim_credit = executable('test_sim_credit', 'scenarios/scale/test_credit.c', dependencies: sim_cluster_dep)
@@ -137,7 +137,7 @@ test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependenci
 test('sim_ec', executable('test_sim_ec', 'scenarios/test_ec.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_classes', executable('test_sim_classes', 'scenarios/test_classes.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test_sim_ec_values = executable('test_sim_ec_values', 'scenarios/test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_values', test_sim_ec_values, args: ['values', 'cells', 'waiting', 'repairs'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 20)
@@ -173,10 +173,10 @@ test_sim_undelete = executable('test_sim_undelete', 'scenarios/mistakes/test_und
 test('sim_undelete', test_sim_undelete, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_undelete_many', test_sim_undelete, env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resume = executable('test_sim_resume', 'scenarios/scale/test_resume.c', dependencies: sim_cluster_dep)
-test('sim_resume', test_sim_resume, args: 'resync', env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_resume', test_sim_resume, args: 'resync', env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full'], timeout: 600)
 test('sim_resume_all', test_sim_resume, env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resync_cost = executable('test_sim_resync_cost', 'scenarios/scale/test_resync_cost.c', dependencies: sim_cluster_dep)
-test('sim_resync_cost', test_sim_resync_cost, args: ['writers', 'containers'], env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_resync_cost', test_sim_resync_cost, args: ['writers', 'containers'], env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_resync_cost_large', test_sim_resync_cost, args: ['coded', 'large'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_many = executable('test_sim_many', 'scenarios/scale/test_many.c', dependencies: sim_cluster_dep)
 test('sim_many', test_sim_many, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
@@ -189,9 +189,9 @@ test('sim_rollback_space',
 test('sim_gone', executable('test_sim_gone', 'scenarios/test_gone.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_tx_api', executable('test_sim_tx_api', 'scenarios/test_tx_api.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_scans', executable('test_sim_scans', 'scenarios/test_scans.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_edges', executable('test_sim_edges', 'scenarios/test_edges.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_odd', executable('test_sim_odd', 'scenarios/test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
@@ -231,7 +231,7 @@ test('sim_clocks',
 
 test_sim_racks = executable('test_sim_racks', 'scenarios/scale/test_racks.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_racks', test_sim_racks, args: ['replicas', 'restarted', 'returned', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_racks', test_sim_racks, args: ['replicas', 'restarted', 'returned', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full'], timeout: 600)
 test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test_sim_replace = executable('test_sim_replace', 'scenarios/scale/test_replace.c',
@@ -261,7 +261,7 @@ test('sim_sessions_many', test_sim_sessions, args: ['random_faults'], env: long_
 test_sim_delegs = executable('test_sim_delegs', 'scenarios/delegation/test_delegs.c',
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_delegs', test_sim_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_delegs', test_sim_delegs, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_delegs_many', test_sim_delegs, args: ['clients_away', 'engines_away'], env: long_run + {'SIM_RUNS': '100'},
   suite: ['sim', 'long'], timeout: 3600)
 test('sim_delegs_stalls', test_sim_delegs, args: 'stalls', suite: ['sim', 'full'], timeout: 600)
@@ -334,7 +334,7 @@ test_sim_former = executable('test_sim_former', 'scenarios/salvage/test_former.c
   objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'), dfs_cold.extract_objects(dfs_check_sources)],
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_former', test_sim_former, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
-test('sim_salvage', test_sim_salvage, env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_salvage', test_sim_salvage, env: unperturbed, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_salvage_many', test_sim_salvage, args: 'loss', env: long_run + {'SIM_FIRST': '41', 'SIM_RUNS': sim_plain ? '40' : '4'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_salvage_new_seeds', test_sim_salvage, args: 'loss', env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '500' : '10'},
   suite: ['sim', 'long'], timeout: 3600)
@@ -342,7 +342,7 @@ test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_mig
   objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'),
     dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c')],
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_migrate', test_sim_migrate, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_migrate', test_sim_migrate, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_migrate_many', test_sim_migrate, env: long_run + {'SIM_RUNS': '150'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
@@ -527,7 +527,7 @@ test_sim_scale = executable('test_sim_scale', 'scenarios/scale/test_scale.c', 's
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', timeout: 600)
 test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
-test('sim_scale_traffic', test_sim_scale, args: ['rebuild', '26', '2'], suite: 'sim', timeout: 600)
+test('sim_scale_traffic', test_sim_scale, args: ['rebuild', '26', '2'], suite: ['sim', 'full'], timeout: 600)
 # It needs more than 10 GB, so it runs alone.
 test('sim_scale_traffic_4096', test_sim_scale, args: ['rebuild', '128', '32'], env: unperturbed, suite: ['sim', 'long'],
   is_parallel: false, timeout: 1200)
@@ -539,7 +539,7 @@ test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c', 'harness/seeds.c',
   dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), base_dep, libdfs_dep, libdaos_dep, threads_dep])
-test('sim_counts', files('../../bench/driver/counts.py')[0], args: test_sim_counts, suite: 'sim', timeout: 600)
+test('sim_counts', files('../../bench/driver/counts.py')[0], args: test_sim_counts, suite: ['sim', 'full'], timeout: 600)
 test_sim_start = executable('test_sim_start', 'scenarios/scale/test_start.c', opc_names,
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_start', test_sim_start, args: '8', suite: ['sim', 'sanitized'], timeout: 600)

@@ -8,5 +8,5 @@ helper = executable('daos-deploy-helper', 'helper.c', c_args: cold_args, include
 
 foreach name : ['command', 'plan', 'planner']
   test('deploy_' + name, find_program('test_' + name + '.py'), env: {'DAOS_DEPLOY_HELPER': helper.full_path()}, depends: helper,
-    suite: ['cli', 'deploy'])
+    suite: ['cli', 'deploy'] + (name == 'plan' ? ['full'] : []))
 endforeach

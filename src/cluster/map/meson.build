@@ -11,11 +11,12 @@ map_dep = declare_dependency(
   dependencies: [base_dep, proto_dep])
 
 foreach name : ['map', 'racks', 'seats', 'place_random', 'place_partial']
-  test(name, executable('test_' + name, 'test_@0@.c'.format(name), map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+  test(name, executable('test_' + name, 'test_@0@.c'.format(name), map_testing_source, dependencies: [map_dep, cmocka_dep]),
+    suite: name == 'racks' ? ['cluster', 'full'] : 'cluster')
 endforeach
 test('map_msg', executable('test_map_msg', 'test_map_msg.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place', executable('test_place', 'test_place.c', map_testing_source,
-  c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: ['cluster', 'bulk'])
+  c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: ['cluster', 'full', 'bulk'])
 test('ring', executable('test_ring', 'test_ring.c', map_testing_source, dependencies: [map_dep, cmocka_dep]),
   args: files('vectors.txt'), suite: 'cluster')
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -30,7 +30,8 @@ foreach source : ['test_vos_budget.c', 'test_vos_closed.c', 'test_vos_full.c', '
     'index/test_vos_changed.c', 'index/test_vos_early.c', 'index/test_vos_hist.c', 'integrity/test_vos_anew.c', 'integrity/test_vos_csum.c',
     'integrity/test_vos_damage.c', 'integrity/test_vos_inspect.c', 'integrity/test_vos_repair.c', 'integrity/test_vos_stamp.c',
     'io/test_vos_patch.c', 'usage/test_vos_usage.c']
-  test(fs.stem(source).substring(5), executable(fs.stem(source), source, dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+  test(fs.stem(source).substring(5), executable(fs.stem(source), source, dependencies: [vos_dep, cmocka_dep]),
+    suite: source == 'test_vos_grow.c' ? ['store', 'full'] : 'store', timeout: 120)
 endforeach
 test('vos_passes', executable('test_vos_passes', 'io/test_vos_passes.c', include_directories: inc,
   link_args: '-Wl,--wrap=crc32_iscsi', dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

@@ -3,7 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests restore_and_diff backup_to_directory
+full_tests restore_and_diff
+default_tests backup_to_directory
 full_tests backup_keeps_more
 full_tests backup_refused backup_after_errors backup_to_container backup_in_parts backup_killed
 full_tests restore_through_links backup_across_projects stored_backup stored_manifest stored_versions stored_unknown

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests dataset_comes_in
+full_tests dataset_comes_in
 full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart repeated_copy_joins_links parts_read_one_state
 full_tests habits_of_servers versioning_suspended changed_object_comes_in
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source

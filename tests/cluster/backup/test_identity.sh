@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests files_stay_apart
+full_tests files_stay_apart
 full_tests restore_below_other_states restore_through_link restore_over_links
 full_tests backup_corrected restore_from_kept restore_unlisted mount_of_destination
 

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests disk_in_container
+full_tests disk_in_container
 full_tests binds_resolve snapshot_mounts_resolve names_that_mislead covered_copy_stays mount_in_destination
 full_tests covered_copy_follows covered_copy_outlasts_interruption mount_after_interruption disk_in_backup_is_apart backups_below_are_verified large_backup_below_is_copied_once
 full_tests bound_backup_is_verified holes_are_blocks

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests changes_are_recorded wrong_system_is_refused
+full_tests changes_are_recorded wrong_system_is_refused
 full_tests limits_are_checked history_through_restarts
 
 odd_job=$'a" user="x\e[2J\nb'

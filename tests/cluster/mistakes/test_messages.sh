@@ -2,7 +2,7 @@
 # Commands say what a time or size means, and their errors name the thing, the reason and the remedy.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests units_in_words errors_name_their_cause permissions_are_named
+full_tests units_in_words errors_name_their_cause permissions_are_named
 mountless_tests units_in_words errors_name_their_cause permissions_are_named
 
 json_error() { # json_error TEXT TOOL ARGUMENT...: the error in the JSON document has the text

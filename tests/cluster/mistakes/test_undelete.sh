@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests destroy_is_undone protected_ones_stay
+full_tests destroy_is_undone protected_ones_stay
 full_tests leftovers_are_not_kept undeleted_links kept_space_is_charged kept_through_recovery kept_after_conversion
 
 mounted() { # mounted POOL CONTAINER COMMAND...: at m

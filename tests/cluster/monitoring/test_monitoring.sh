@@ -2,7 +2,8 @@
 # Metrics of servers and clients, and the commands of dmg for finding faults.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests server_metrics service_requests marked_handles idle_connections client_metrics collect_log
+default_tests server_metrics
+full_tests service_requests marked_handles idle_connections client_metrics collect_log
 full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 mountless_tests idle_connections collect_log

@@ -2,7 +2,7 @@
 # Access control lists and owners of pools and containers.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests acls
+full_tests acls
 full_tests administrator_helps new_owner_works
 
 administrator_helps() { # while the owner's mount stays

@@ -2,8 +2,8 @@
 # Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own, or may not trace them.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_cuts_nothing
-default_tests truncation_ends_split_write refusal_is_remembered
+full_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_cuts_nothing
+full_tests truncation_ends_split_write refusal_is_remembered
 full_tests split_calls_of_unknown_callers split_calls_outlast_crashes passed_mount_seeks_to_the_end
 full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe

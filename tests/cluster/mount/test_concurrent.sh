@@ -2,7 +2,7 @@
 # The concurrent model of docs/use/consistency.md. Its programs are in contract/concurrent/.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests contract_concurrent
+full_tests contract_concurrent
 full_tests concurrent_on_local_files concurrent_with_delays concurrent_on_older_kernels concurrent_with_libraries concurrent_with_takeovers \
 	concurrent_with_hidden_callers concurrent_on_cached_files concurrent_with_remedies
 long_tests concurrent_at_length

@@ -2,7 +2,9 @@
 # Delegations of directories: what a mount caches, and what it delays with write-behind all.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests delegs_read_once delegs_delayed_tree delegs_stored_at_exit
+default_tests delegs_read_once
+full_tests delegs_delayed_tree
+default_tests delegs_stored_at_exit
 full_tests delegs_two_mounts delegs_dead_reader delegs_dead_writer delegs_full_pool delegs_rollback delegs_server_restart
 full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_order delegs_loss_is_known delegs_paused_mount
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls

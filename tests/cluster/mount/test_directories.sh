@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 without_redundancy "a replicated directory cannot widen on three targets"
 
-default_tests widened_under_commands
+full_tests widened_under_commands
 full_tests widened_to_smaller_pool widened_after_restore widened_under_quota widened_in_full_pool backup_keeps_narrow_hint
 
 setup() {

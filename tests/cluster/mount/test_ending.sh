@@ -2,7 +2,7 @@
 # What dfuse keeps of its caller, and how it ends.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests inherits_only_what_it_needs
+full_tests inherits_only_what_it_needs
 full_tests ends_without_servers stores_before_it_ends surviving_mount_is_named
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }

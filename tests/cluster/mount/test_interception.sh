@@ -4,8 +4,11 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../interception/old_glibc.sh"
 
 full_tests il_system_calls
-default_tests il_random_calls il_same_calls il_reports il_reads_little il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts il_replaced
-default_tests il_bad_input il_few_descriptors il_read_only il_mount_dies
+default_tests il_same_calls il_reports il_reads_little il_untouched il_fs_type il_exec il_two_mounts
+full_tests il_random_calls il_no_mount il_space_freed il_replaced
+default_tests il_bad_input
+full_tests il_few_descriptors
+default_tests il_read_only il_mount_dies
 full_tests il_programs il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
 default_tests il_symbol_versions il_handles
 full_tests il_removed_at_birth

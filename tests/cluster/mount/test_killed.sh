@@ -2,7 +2,8 @@
 # SIGKILL for all processes of a job, while a notification of dfuse waits in the kernel.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests killed_beside_read_request killed_beside_unread_request
+default_tests killed_beside_read_request
+full_tests killed_beside_unread_request
 full_tests epilogue_clears_dead_mount keeper_outranks_cleanup
 
 setup() {

@@ -4,7 +4,7 @@
 without_redundancy "an erasure-coded write of over 46 KiB arrives only if its program polls"
 
 full_tests early_fini
-default_tests long_hole long_appends_keep_their_order library_unpolled library_driver_buffers
+full_tests long_hole long_appends_keep_their_order library_unpolled library_driver_buffers
 full_tests library_appends library_append_without_room library_reads_into_mapping library_lazy_children
 full_tests library_killed_with_successor library_killed_in_outage library_killed_beside_absent_server library_killed_with_local_lock
 

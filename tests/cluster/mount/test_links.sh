@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/../s3/lib.sh"
 
-default_tests links_in_commands links_in_copies links_hide_files links_to_nothing links_in_python_and_s3
+full_tests links_in_commands links_in_copies links_hide_files links_to_nothing links_in_python_and_s3
 full_tests links_on_a_site_mount links_of_a_user links_refuse_new_names
 
 linked() { # linked NAME: $top/link leads to the container NAME, which has dir/file. It sets $top and its $url

@@ -2,7 +2,7 @@
 # Features of local file systems that few programs use.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests rare_calls unnamed_files protected_files protection_in_tools
+full_tests rare_calls unnamed_files protected_files protection_in_tools
 full_tests protection_in_full_pool linked_environment linked_files_change linked_files_elsewhere waiting_mount unnamed_file_of_dead_node
 
 pil4dfs=$prefix/lib64/libpil4dfs.so

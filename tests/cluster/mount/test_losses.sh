@@ -2,7 +2,7 @@
 # A mount with write-behind all that has lost a change refuses further ones, until a user accepts the loss.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests loss_in_crash
+full_tests loss_in_crash
 full_tests loss_in_fence loss_of_users_mount
 
 setup() {

@@ -2,8 +2,9 @@
 # dfuse: POSIX calls, caching, and several mounts of one container.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests copy_compare posix_calls in_background caching defaults created_beside two_mounts
-default_tests close_to_open write_behind
+full_tests copy_compare
+default_tests posix_calls in_background caching defaults created_beside two_mounts
+full_tests close_to_open write_behind
 full_tests one_name
 default_tests ordinary_users without_container saved_handles
 full_tests renamed_elsewhere write_behind_when_full dead_mount busy_mapping

@@ -2,7 +2,7 @@
 # libpil4dfs.so works under the delegations of its mount, for a user who is not root.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
+full_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
 full_tests library_keeps_bind_mounts library_threads_agree
 full_tests exchanges_happen stalled_rename_loses hidden_rename_wins library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 

@@ -2,8 +2,8 @@
 # What a mount and the libraries ask of the servers while several processes work in one directory.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests acls_are_cached_and_delayed library_inherits_acls library_uses_the_cache lookups_run_in_parallel
-default_tests moved_directory_moves_on time_changes_with_names
+full_tests acls_are_cached_and_delayed library_inherits_acls library_uses_the_cache lookups_run_in_parallel
+full_tests moved_directory_moves_on time_changes_with_names
 full_tests killed_writer_keeps_its_lock
 
 pil4dfs=$prefix/lib64/libpil4dfs.so

@@ -2,7 +2,7 @@
 # Engines and servers that are killed, stopped or suspended.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests kill_all_engines
+full_tests kill_all_engines
 full_tests kill_system
 full_tests killed_engine_noticed system_stop servers_away service_away
 full_tests stood_still

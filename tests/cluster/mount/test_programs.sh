@@ -2,7 +2,9 @@
 # Real programs on a mount and on libdfs, and what the system uses once they have ended.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests sqlite fio_verify autotest dfs_sample
+default_tests sqlite
+full_tests fio_verify autotest
+default_tests dfs_sample
 full_tests git_clone tar_both_ways fio_dfs_engine idle
 long_tests build_in_mount
 mountless_tests autotest dfs_sample

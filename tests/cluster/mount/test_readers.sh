@@ -2,7 +2,7 @@
 # The locks of readers, and files that stay open through outages.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests reader_locks_hold
+full_tests reader_locks_hold
 full_tests locks_leave_caches reader_fences_nobody reader_locks_without_room open_file_outlives_restart open_file_outlives_its_home
 
 setup() {

@@ -2,7 +2,7 @@
 # What a file costs while several nodes have its pages, and what open directories cost dfuse.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests flushed_array_streams other_parts_cost_nothing random_parts_stay_current
+full_tests flushed_array_streams other_parts_cost_nothing random_parts_stay_current
 full_tests idle_readers_leave listings_keep_few_names
 
 setup() {

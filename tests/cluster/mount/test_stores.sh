@@ -2,9 +2,12 @@
 # Exclusive pages: stores into shared mappings that no msync follows.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests later_write_wins later_store_wins many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
-default_tests stores_are_seen written_page_is_taken increments_are_atomic lmdb_sees_every_commit readers_keep_their_pages
-default_tests first_store_meets_no_timeout
+default_tests later_write_wins later_store_wins
+full_tests many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
+full_tests stores_are_seen written_page_is_taken increments_are_atomic
+default_tests lmdb_sees_every_commit
+full_tests readers_keep_their_pages
+full_tests first_store_meets_no_timeout
 full_tests removed_before_writeback first_node_returns replaced_beside_stores stores_outlast_restarts write_wins_after_replacement
 
 setup() {

@@ -2,7 +2,7 @@
 # Read-ahead in each front end, and buffered mounts of libdfs.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests buffered_until_the_end buffered_requests buffering_is_ignored ahead_follows_runs
+full_tests buffered_until_the_end buffered_requests buffering_is_ignored ahead_follows_runs
 full_tests ahead_of_samples archive_is_fetched_once ranks_load_together ranks_write_behind exit_with_digests many_extents_in_a_chunk buffered_pool_fills
 
 compile() { gcc -I"$prefix/include" "$@" "$helpers/mount/programs/buffered.c" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos; }

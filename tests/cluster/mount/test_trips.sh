@@ -3,7 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 export DAOS_TEST_TRANSPORT=tcp # the counter forwards TCP
-default_tests write_takes_one_trip cold_tree_takes_few_trips open_file_is_not_delayed
+default_tests write_takes_one_trip cold_tree_takes_few_trips
+full_tests open_file_is_not_delayed
 full_tests first_read_takes_no_trip library_streams_in_few_trips checkpoint_is_saved_again writers_do_not_take_turns
 
 # The counter takes a thread that waits for a drive as asleep, so each flush could add a round trip. The storage is therefore in memory.

@@ -2,7 +2,7 @@
 # libduns on a real system, through the commands that take --path.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests uns_paths uns_destroy_refused
+full_tests uns_paths uns_destroy_refused
 
 uns_paths() {
 	mkdir "$mnt/dir"

@@ -2,7 +2,8 @@
 # The worker threads of long calls, in an erasure-coded container with checksums.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests workers_of_libraries workers_bad_variable
+default_tests workers_of_libraries
+full_tests workers_bad_variable
 full_tests workers_beside_forks workers_of_pydaos workers_do_not_race
 
 export DAOS_WORKER_THREADS=3

@@ -2,7 +2,8 @@
 # daos filesystem copy and daos container clone, as an ordinary user.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests copy_round_trip copy_refused copy_shared clone_posix
+default_tests copy_round_trip
+full_tests copy_refused copy_shared clone_posix
 full_tests other_source_spares_the_root copy_beside_stopped_mount
 full_tests copy_again copy_goes_on copy_mounts copy_props copy_owners copy_killed copy_resumed copy_no_space
 full_tests clone_any_type clone_killed

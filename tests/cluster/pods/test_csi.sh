@@ -2,7 +2,7 @@
 # The driver for Kubernetes, called as the kubelet and the sidecars call it.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests csi_man_page csi_controller csi_node
+full_tests csi_man_page csi_controller csi_node
 full_tests csi_administration csi_user_namespaces csi_takeover csi_without_servers csi_delayed csi_unreadable
 
 driver() { DMG_CONFIG=$work/sys/etc/daos_control.yml GRPC_ENABLE_FORK_SUPPORT=0 /usr/bin/python3 -B "$helpers/pods/driver.py" -v "$1"; }

@@ -2,7 +2,8 @@
 # Usage, quotas, df and the list of handles (docs/operation/quotas.md).
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests container_quota project_quota
+default_tests container_quota
+full_tests project_quota
 full_tests top_names_count user_directories_turned_off user_directories shared_at_the_limit shared_rollback users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
 	long_write_beside_logs rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
 

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 without_redundancy "the tests compare the findings about unprotected data"
 
-default_tests one_judgement the_cause_comes_first
+full_tests one_judgement the_cause_comes_first
 full_tests certificates_end
 mountless_tests one_judgement the_cause_comes_first
 

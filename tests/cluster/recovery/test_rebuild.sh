@@ -2,7 +2,7 @@
 # Storage that is lost, and data that moves: rebuild, replacement, drain, reintegration, extension.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests missing_file
+full_tests missing_file
 full_tests first_rank_wiped leaked
 full_tests two_down beside_unprotected too_wide extended_while_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
 full_tests full_pool_resyncs narrowed remains_removed

@@ -2,7 +2,7 @@
 # The checker destroys nothing unasked and relinks only right contents; a rollback leaves times and counts right.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests checker_keeps_data
+full_tests checker_keeps_data
 full_tests after_rollback leftovers_go
 
 setup() {

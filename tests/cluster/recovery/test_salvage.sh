@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 without_redundancy "the tests lose data by losing one rank"
 
-default_tests lost_root
+full_tests lost_root
 full_tests create_while_excluded accept_while_protected found_project_file relink_over_quota lost_root_entry chunk_sizes_are_proven lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
 
 setup() {

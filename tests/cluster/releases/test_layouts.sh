@@ -2,7 +2,7 @@
 # Stored POSIX containers of every layout (tests/formats/README.md), and their upgrade.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests stored_layouts upgrade stored_usage
+full_tests stored_layouts upgrade stored_usage
 
 sample=$root/tests/formats/posix_sample.py
 

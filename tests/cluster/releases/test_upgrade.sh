@@ -2,7 +2,7 @@
 # Rolling restarts, and the upgrade of a running system from the previous release.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-default_tests rolling_restart
+full_tests rolling_restart
 full_tests hung_engine_stops restart_meets_trouble restart_is_careful upgrade_from_10_0_0 long_writes_with_10_0_0 shared_with_10_0_0 defaults_of_9_0_0
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }

@@ -3,7 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests s3_objects s3_bad_input
+default_tests s3_objects
+full_tests s3_bad_input
 full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_new_label s3_options s3_slow_connections s3_quota s3_classes
 full_tests s3_undeleted s3_symlinks s3_symlink_search s3_evicted
 

@@ -2,7 +2,7 @@
 # Withdrawing the key of one client node or administrator, while the others go on.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests revoked_node
+full_tests revoked_node
 full_tests revoked_administrator listed_nodes shared_key
 
 certs=$work/sys/etc/certs

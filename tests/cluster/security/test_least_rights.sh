@@ -2,7 +2,7 @@
 # Users with few rights: to a container's data but not its properties, or only through a group or an ACL that changes.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests data_without_properties owner_alone snapshots_of_others changed_acls
+full_tests data_without_properties owner_alone snapshots_of_others changed_acls
 full_tests misplaced_data_is_read misplaced_by_4_0_0
 
 setup() { DAOS_LOCAL_TARGETS=3 qs --ranks 4 --size 1GiB --no-copy; } # with few targets, the versions of placement often agree

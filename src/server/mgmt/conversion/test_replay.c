@@ -607,5 +607,7 @@ main(void)
 	    cmocka_unit_test(test_upgraded_logs_give_the_states_of_release_10)};
 
 	log_set_mask("NONE");
+	if (getenv("DAOS_TEST_BRIEF") != NULL)
+		cmocka_set_test_filter("*_release_10");
 	return cmocka_run_group_tests_name("replay", tests, NULL, NULL);
 }

@@ -30,9 +30,11 @@ enum {
 	BATCH = 25, /* seeds run by one process */
 #if defined(WITH_ASAN) || defined(WITH_TSAN)
 	MODEL_STEPS = 4000,
+	BRIEF_STEPS = 4000,
 	SCALE = 20, /* one of so many of the steps asked for */
 #else
 	MODEL_STEPS = 40000,
+	BRIEF_STEPS = 10000,
 	SCALE = 1,
 #endif
 };
@@ -364,8 +366,8 @@ test_model(void **state)
 	assert_non_null(step);
 	if (is_long != NULL && strcmp(is_long, "1") == 0)
 		want *= 10;
-	if (getenv("DAOS_TEST_BRIEF") != NULL && want > MODEL_STEPS)
-		want = MODEL_STEPS;
+	if (getenv("DAOS_TEST_BRIEF") != NULL && want > BRIEF_STEPS)
+		want = BRIEF_STEPS;
 	if (getenv("VOS_SEED") != NULL && getenv("VOS_MODEL_STEPS") == NULL)
 		want = nr;
 	for (; done < want; seed += b.seeds) {
