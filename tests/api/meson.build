@@ -20,4 +20,4 @@ endforeach
 test('api_pipeline', executable('test_pipeline', 'test_pipeline.c', objects: dfs_all_objects,
   link_with: client_scenes_lib, dependencies: sim_cluster_dep), suite: 'api', timeout: 120)
 test('api_fork', executable('test_api_fork', 'test_fork.c', objects: dfs_objects,
-  dependencies: sim_cluster_dep), suite: 'api', timeout: 120, is_parallel: false)
+  dependencies: sim_cluster_dep), suite: ['api', 'full'], timeout: 120, is_parallel: false)

@@ -10,4 +10,4 @@ test('client_threads', executable('test_client_threads', 'test_threads.c',
   include_directories: include_directories('..'),
   link_args: '-Wl,--wrap=handle_put',
   link_with: [fake_lib, client_scenes_lib],
-  dependencies: [client_dep, cmocka_dep]), suite: 'client', is_parallel: false)
+  dependencies: [client_dep, cmocka_dep]), suite: ['client', 'full'], is_parallel: false)

@@ -28,7 +28,7 @@ test('sim_cluster',
   suite: ['sim', 'sanitized'], timeout: sim_plain ? 600 : 1200, priority: 10)
 test('sim_away',
   executable('test_sim_away', 'scenarios/test_away.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_disks',
   executable('test_sim_disks', 'scenarios/test_disks.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
@@ -46,7 +46,7 @@ test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scena
 test('sim_fair_checkpoints', test_sim_fair, args: ['one-log', 'checkpoints', 'pages-beside-log'], env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test('sim_fair', test_sim_fair, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_rebuild_share = executable('test_sim_rebuild_share', 'scenarios/fair/test_rebuild_share.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
-test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_rebuild_share_all', test_sim_rebuild_share, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_limits', test_sim_limits, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
@@ -101,7 +101,7 @@ test('sim_leases',
   executable('test_sim_leases', 'scenarios/test_leases.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
   suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_revoke', executable('test_sim_revoke', 'scenarios/test_revoke.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_groups', executable('test_sim_groups', 'scenarios/test_groups.c', dependencies: sim_cluster_dep),
@@ -126,7 +126,7 @@ test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test
 test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'full'], timeout: 600)
 test('sim_costs', executable('test_sim_costs', 'scenarios/scale/test_costs.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: 600)
+  env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_credit = executable('test_sim_credit', 'scenarios/scale/test_credit.c', dependencies: sim_cluster_dep)
 test('sim_credit', test_sim_credit, args: ['trips'], suite: 'sim')
 test('sim_credit_crowd', test_sim_credit, args: ['crowd'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 600)
@@ -149,7 +149,7 @@ test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'stalled', 'many', 'rest
 test('sim_ec_filled', test_sim_ec_space, args: ['full', 'short', 'kept', 'over', 'paced', 'burst'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_short = executable('test_sim_ec_short', 'scenarios/test_ec_short.c', c_args: searching_args, dependencies: sim_cluster_dep)
-test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_ec_short_new_seeds', test_sim_ec_short, args: 'random', env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '100' : '4'},
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_ec_patch = executable('test_sim_ec_patch', 'scenarios/scale/test_ec_patch.c', dependencies: sim_cluster_dep)
@@ -170,7 +170,7 @@ test('sim_full', executable('test_sim_full', 'scenarios/test_full.c', dependenci
 test('sim_schedule', executable('test_sim_schedule', 'scenarios/snapshots/test_schedule.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
 test_sim_undelete = executable('test_sim_undelete', 'scenarios/mistakes/test_undelete.c', dependencies: sim_cluster_dep)
-test('sim_undelete', test_sim_undelete, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_undelete', test_sim_undelete, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_undelete_many', test_sim_undelete, env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resume = executable('test_sim_resume', 'scenarios/scale/test_resume.c', dependencies: sim_cluster_dep)
 test('sim_resume', test_sim_resume, args: 'resync', env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full'], timeout: 600)
@@ -197,7 +197,7 @@ test('sim_edges', executable('test_sim_edges', 'scenarios/test_edges.c', depende
 test('sim_odd', executable('test_sim_odd', 'scenarios/test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_verify', executable('test_sim_verify', 'scenarios/test_verify.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_moments = executable('test_sim_moments', 'scenarios/moments/test_moments.c', 'scenarios/moments/coded.c', 'scenarios/moments/damage.c', 'scenarios/moments/large.c', 'scenarios/moments/load.c', 'scenarios/moments/move.c',
@@ -243,14 +243,14 @@ test('sim_replace_twice', test_sim_replace, args: 'twice', env: unperturbed, sui
 test('sim_files',
   executable('test_sim_files', 'scenarios/test_files.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
-  suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+  suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_ec_upkeep',
   executable('test_sim_ec_upkeep', 'scenarios/test_ec_upkeep.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test_sim_sharing = executable('test_sim_sharing', 'scenarios/scale/test_sharing.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_sharing', test_sim_sharing, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_sharing', test_sim_sharing, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_sharing_many', test_sim_sharing, args: ['lock_storm', 'orphan_storm'], env: long_run + {'SIM_RUNS': '500'},
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_sessions = executable('test_sim_sessions', 'scenarios/test_sessions.c', link_with: sim_dfs_lib,
@@ -269,12 +269,12 @@ test('sim_delegs_stalls_many', test_sim_delegs, args: 'stalls', env: long_run + 
 test_sim_failed_job = executable('test_sim_failed_job', 'scenarios/delegation/test_failed_job.c',
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_failed_job', test_sim_failed_job, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_failed_job', test_sim_failed_job, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_failed_job_100_nodes', test_sim_failed_job, env: {'SIM_NODES': '100', 'SIM_RANKS': '16'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_failed_job_1000_nodes', test_sim_failed_job, env: {'SIM_NODES': '1000', 'SIM_RANKS': '16'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/test_file_delegs.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_file_delegs_many', test_sim_file_delegs, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_watches = executable('test_sim_watches', 'scenarios/delegation/test_watches.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
@@ -312,7 +312,7 @@ test('sim_paths', test_sim_paths, env: {'SIM_RUNS': '3'}, suite: ['sim', 'full']
 test('sim_paths_many', test_sim_paths, args: 'model', env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_waits', test_sim_waits, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_waits', test_sim_waits, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_waits_many', test_sim_waits, env: long_run + {'SIM_RUNS': '60'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/test_stat_ahead.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: 'sim')
@@ -351,7 +351,7 @@ test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], 
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_helpers = executable('test_sim_helpers', 'scenarios/delegation/test_helpers.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_helpers', test_sim_helpers, env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_helpers', test_sim_helpers, env: unperturbed, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_helpers_many', test_sim_helpers, env: long_run + {'SIM_RUNS': '300'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_damaged_directory', executable('test_sim_damaged_directory', 'scenarios/directory/test_damaged.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), env: unperturbed, suite: 'sim')
@@ -366,11 +366,6 @@ test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, su
 
 # The default tier runs these short scenes of programs that the full tier runs whole.
 scene_samples = {
-  'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
-    'fold-salvaged', 'fold-disputed', 'superseded',
-    'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
-    'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'stripe-lost', 'second-parity-lost', 'repeated-after-loss', 'retyped', 'combed', 'view', 'snapshot-missed',
-    'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'older-beside-empty', 'wiped', 'removed']],
   'heal': [test_sim_heal, ['power-cut', 'restart-beside-dead', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
@@ -419,7 +414,7 @@ test('sim_site_sample', test_sim_storm, args: ['--load', 'site', '--runs', '3', 
 test('sim_site', test_sim_storm, args: ['--load', 'site', '--first', '4', '--runs', sim_plain ? '60' : '6'], env: unperturbed,
   suite: ['sim', 'full'], timeout: 900)
 # Files with all features together (mixed/README.md).
-test('sim_mixed_sample', test_sim_storm, args: ['--load', 'mixed', '--runs', '2', '--jobs', '1'], env: unperturbed,
+test('sim_mixed_sample', test_sim_storm, args: ['--load', 'mixed', '--runs', sim_plain ? '1' : '2', '--jobs', '1'], env: unperturbed,
   suite: ['sim', 'sanitized'], timeout: 300, priority: 20)
 if sim_plain
   test('sim_mixed', test_sim_storm, args: ['--load', 'mixed', '--runs', '400', '--all-pairs'], env: unperturbed,
@@ -526,7 +521,7 @@ test('sim_ec_stream_new_seeds', test_sim_ec_stream, args: ['between', 'parity-ap
 test_sim_scale = executable('test_sim_scale', 'scenarios/scale/test_scale.c', 'scenarios/scale/job.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', timeout: 600)
-test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
+test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: ['sim', 'full'], timeout: 600)
 test('sim_scale_traffic', test_sim_scale, args: ['rebuild', '26', '2'], suite: ['sim', 'full'], timeout: 600)
 # It needs more than 10 GB, so it runs alone.
 test('sim_scale_traffic_4096', test_sim_scale, args: ['rebuild', '128', '32'], env: unperturbed, suite: ['sim', 'long'],

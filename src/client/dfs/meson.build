@@ -67,7 +67,7 @@ foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'mov
     'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'inode', 'open': 'inode', 'sys': 'sys'}
   exe = executable('test_dfs_' + t, folder / 'test_' + t + '.c', dependencies: dfs_test_dep)
   test('dfs_' + t, exe, suite: 'dfs')
-  test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')
+  test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: t == 'atime' ? ['dfs', 'full'] : 'dfs')
 endforeach
 test('dfs_hints', executable('test_dfs_hints', 'export/test_hints.c', objects: libdfs.extract_objects('export/hints.c'),
   dependencies: dfs_test_dep), suite: 'dfs')

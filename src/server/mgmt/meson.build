@@ -171,6 +171,6 @@ test('mgmt_state', executable('test_mgmt_state', 'state/tests/test_state.c', 'st
   'conversion/test_old_rules.c', 'state/tests/test_history.c', 'state/tests/test_kept.c', 'state/tests/test_keys.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
 test('mgmt_forecast', executable('test_mgmt_forecast', 'leader/test_forecast.c', link_args: '-Wl,--wrap=place_group',
-  dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', timeout: 120)
+  dependencies: [mgmt_dep, cmocka_dep]), suite: ['mgmt', 'full'], timeout: 120)
 test('mgmt_replay', executable('test_mgmt_replay', 'conversion/test_replay.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)

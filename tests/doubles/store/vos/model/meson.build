@@ -17,4 +17,4 @@ foreach i, steps : {'1': [200, 850000], '2': [200, 850000], '3': [400, 260000], 
 endforeach
 
 test('vos_conc', executable('test_vos_conc', 'test_vos_conc.c', include_directories: inc,
-  dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
+  dependencies: [vos_model_dep, cmocka_dep]), suite: ['store', 'full'], timeout: 120)
