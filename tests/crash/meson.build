@@ -19,7 +19,7 @@ test('crash_points_encrypted_all', crash_points, args: ['--encrypt', '--states',
   suite: ['crash', 'full'], timeout: 900, priority: 10)
 test('faults_encrypted', crash_points, args: ['--encrypt', '--faults', 'brief'], suite: ['crash', 'full'], timeout: 900, priority: 10)
 # One allocation or disk operation fails; one bit is wrong.
-test('faults', crash_points, args: ['--faults', 'brief'], suite: 'crash', timeout: 900, priority: 10)
+test('faults', crash_points, args: ['--faults', 'brief'], suite: ['crash', 'full'], timeout: 900, priority: 10)
 test('fault_places', crash_points, args: ['--places'], suite: ['crash', 'full'], timeout: 900, priority: 10)
 test('flips', executable('test_flips', 'test_flips.c', 'crash_disk.c', 'crash_replay.c',
   include_directories: [inc, include_directories('../..')], dependencies: vos_model_dep),

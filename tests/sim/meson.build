@@ -73,12 +73,12 @@ endif
 test_sim_pairs = executable('test_sim_pairs', 'scenarios/pairs/test_pairs.c', 'scenarios/pairs/model.c', 'scenarios/pairs/operator.c',
   dependencies: sim_cluster_dep)
 test('sim_pairs', test_sim_pairs, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
+test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: long_run + {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_pairs_spread', test_sim_pairs, args: ['spread'], env: long_run + {'SIM_RUNS': sim_plain ? '144' : '4'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_pairs_late_maps', test_sim_pairs, args: ['late-maps', 'stopped', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 900)
-test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: long_run + {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}
   test('sim_pairs_' + mode.underscorify(), test_sim_pairs, args: [mode, faults], env: {'SIM_RUNS': sim_plain ? '40' : '4'}, suite: ['sim', 'full'], timeout: 600)
@@ -255,7 +255,7 @@ test('sim_sharing_many', test_sim_sharing, args: ['lock_storm', 'orphan_storm'],
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_sessions = executable('test_sim_sessions', 'scenarios/test_sessions.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_sessions', test_sim_sessions, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_sessions', test_sim_sessions, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_sessions_many', test_sim_sessions, args: ['random_faults'], env: long_run + {'SIM_RUNS': '500'},
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_delegs = executable('test_sim_delegs', 'scenarios/delegation/test_delegs.c',
@@ -361,7 +361,7 @@ test('sim_widened', test_sim_widened, env: unperturbed, suite: ['sim'], timeout:
 test('sim_widened_many', test_sim_widened, env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_behind', test_sim_behind, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
 
 # The default tier runs these short scenes of programs that the full tier runs whole.
@@ -542,7 +542,7 @@ test('sim_start_512_nodes', test_sim_start, args: '512', suite: ['sim', 'full', 
 
 test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: ['sim', 'sanitized'], timeout: 600)
+test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: ['sim', 'full', 'sanitized'], timeout: 600)
 test('sim_quota_hung_drive', test_sim_quota, args: ['5', '2', '2', '24', 'hung-drive'], suite: ['sim', 'full'], timeout: 600)
 test('sim_quota_dead_engine', test_sim_quota, args: ['5', '2', '2', '24', 'dead-engine'], suite: 'sim', timeout: 600)
 test('sim_quota_rejoin', test_sim_quota, args: ['5', '2', '2', '24', 'rejoin'], suite: 'sim', timeout: 600)

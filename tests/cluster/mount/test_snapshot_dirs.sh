@@ -2,7 +2,7 @@
 # .snapshots, CONTAINER@SNAPSHOT, schedules and rollbacks, for users who are not root. The programs are in snapshots/.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests snapdir_restore
+full_tests snapdir_restore
 full_tests snapdir_names snapdir_permissions snapshot_schedule
 full_tests snapshot_urls rollback_times rollback_full_pool
 

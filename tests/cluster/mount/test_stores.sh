@@ -2,7 +2,8 @@
 # Exclusive pages: stores into shared mappings that no msync follows.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests later_write_wins later_store_wins
+default_tests later_write_wins
+full_tests later_store_wins
 full_tests many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
 full_tests stores_are_seen written_page_is_taken increments_are_atomic
 default_tests lmdb_sees_every_commit

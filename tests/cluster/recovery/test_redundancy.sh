@@ -2,7 +2,7 @@
 # Replicated and erasure-coded files while engines are down.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests engine_away
+full_tests engine_away
 full_tests coded classes mount_stripes
 long_tests wide_classes
 
