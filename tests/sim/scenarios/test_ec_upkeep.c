@@ -3,14 +3,17 @@
  *
  *	holes		a hole frees its space at once, and st_blocks follows
  *	empty		a hole in a sparse file does not raise st_blocks
- *	degraded	nor does the absence of all parity members, or a hole that is punched
- *meanwhile timed		the time of a hole outlives the shard that the hole has emptied kept
- *a snapshot keeps what a hole has hidden, and no longer than it exists missed		a member
- *that was cut off during the punch frees its cells too overwrite	4 KiB move few bytes, and a
- *few overwrites share one update of the parity unverified	parity that is corrupt, or has no
- *checksum, is computed anew quota		no overwrite waits under a quota fits
- *small calls fill the pool as far as whole stripes do hopeless	beside a snapshot, ENOSPC comes in
- *time piling		beside a member that is down, health warns before the pool is full
+ *	degraded	nor do absent parity members, or a hole that is punched meanwhile
+ *	timed		the time of a hole outlives the shard that the hole has emptied
+ *	touched		a time that another mount sets holds until the writer's next write
+ *	kept		a snapshot keeps what a hole has hidden, and no longer than it exists
+ *	missed		a member that was cut off during the punch frees its cells too
+ *	overwrite	4 KiB move few bytes, and a few overwrites share one update of the parity
+ *	unverified	parity that is corrupt, or has no checksum, is computed anew
+ *	quota		no overwrite waits under a quota
+ *	fits		small calls fill the pool as far as whole stripes do
+ *	hopeless	beside a snapshot, ENOSPC comes in time
+ *	piling		beside a member that is down, health warns before the pool is full
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -310,6 +313,70 @@ timed(uint64_t seed)
 	site_close(s);
 }
 
+static time_t
+mtime_of(dfs_t *dfs, const char *name)
+{
+	struct stat st;
+
+	OK(dfs_stat(dfs, nullptr, name, &st));
+	return st.st_mtim.tv_sec;
+}
+
+static void
+mtime_set(dfs_t *dfs, const char *name, time_t seconds)
+{
+	struct stat st = {.st_mtim.tv_sec = seconds};
+	dfs_obj_t *file;
+
+	OK(dfs_lookup_rel(dfs, nullptr, name, O_RDWR, &file, nullptr, nullptr));
+	OK(dfs_osetattr(dfs, file, &st, DFS_SET_ATTR_MTIME));
+	OK(dfs_release(file));
+}
+
+static void
+touched_once(struct site *s, dfs_t *other, const char *name, time_t set, bool writes_again)
+{
+	struct stat written;
+	time_t right = set;
+
+	OK(dfs_release(s->file));
+	s->file = file_make(s, name, 0);
+	put(s, 0, CHUNK);
+	put(s, STRIPE + BLOCK, BLOCK); /* work for EC aggregation */
+	OK(dfs_ostat(s->dfs, s->file, &written));
+	mtime_set(other, name, set);
+	SC_CHECK(mtime_of(other, name) == set && mtime_of(s->dfs, name) == set);
+	mtime_set(other, name, set); /* the writer has not seen this one */
+	if (writes_again) {
+		put(s, 0, BLOCK);
+		right = mtime_of(other, name);
+		SC_CHECK(right >= written.st_mtim.tv_sec && right <= written.st_mtim.tv_sec + 2);
+	}
+	rest(s, REST_S);
+	SC_CHECK(mtime_of(other, name) == right);
+	OK(dfs_release(s->file));
+	s->file = file_make(s, "f", 0);
+	rest(s, REST_S);
+	SC_CHECK(labs(mtime_of(other, name) - right) <= (writes_again ? 1 : 0));
+}
+
+static void
+touched(uint64_t seed)
+{
+	constexpr time_t PAST = 1000;
+	constexpr time_t FUTURE = 4'000'000'000;
+	struct site *s = site_open(seed, DAOS_PROP_CO_CSUM_CRC32);
+	dfs_t *other;
+
+	OK(dfs_mount(s->sc.clients[0].poh, s->sc.clients[0].coh, O_RDWR, &other));
+	touched_once(s, other, "past", PAST, false);
+	touched_once(s, other, "future", FUTURE, false);
+	touched_once(s, other, "past-written", PAST, true);
+	touched_once(s, other, "future-written", FUTURE, true);
+	OK(dfs_umount(other));
+	site_close(s);
+}
+
 static void
 kept(uint64_t seed)
 {
@@ -564,6 +631,7 @@ main(int argc, char **argv)
 						 {"empty", empty},
 						 {"degraded", degraded},
 						 {"timed", timed},
+						 {"touched", touched},
 						 {"kept", kept},
 						 {"missed", missed},
 						 {"overwrite", overwrite},

@@ -44,6 +44,8 @@ int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for
 
 /* --- file_times.c --- */
 
+/* May a client have set or stored the mtime of this erasure-coded file after that time? */
+bool mtime_may_be_newer(const struct dfs_entry *e, struct timespec time);
 /* Before a write to the array: clear E_SETTLED, so that the array's epochs give the mtime again. */
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
 /* Would that change the entry? A library leaves it to its dfuse (dfs_obj_unsettle()). */

@@ -6,6 +6,9 @@
  * writer of such a file therefore settles it at close: it stores the time in the inode, and sets
  * E_SETTLED. The next writer clears that flag. A file with E_ARRAY_TIME saves that update for as
  * long as it stays within one cell, because the servers never encode such a file.
+ *
+ * A writer does not read the inode for each write. So a mount that has not written leaves the flag
+ * clear when it sets the time, and the writer's next write shows at once.
  */
 #include "client/dfs/attr/attr.h"
 #include "client/dfs/core/series.h"
@@ -16,7 +19,8 @@ enum { SETTLE_CONFLICTS_MAX = 2 };
 
 struct settling {
 	struct timespec time;
-	bool own; /* `time` is that of this mount's write, and not that of the array */
+	struct timespec as_of; /* `time` includes the changes of the inode up to this ctime */
+	bool own;              /* this mount has written */
 };
 
 static int
@@ -62,23 +66,35 @@ dfs_obj_unsettle(dfs_obj_t *obj)
 	return file_unsettle(obj->dfs, obj->inode);
 }
 
+bool
+mtime_may_be_newer(const struct dfs_entry *e, struct timespec time)
+{
+	return ((e->flags & E_SETTLED) != 0 || e->obj_hlc > 1) && time_after(e->ctime, time);
+}
+
 static int
 settle_fn(struct edit *ed, void *arg)
 {
 	const struct settling *s = arg;
 	struct dfs_entry *e = &ed->e;
+	const bool is_settled = (e->flags & E_SETTLED) != 0;
+	const bool is_stored = ns_of_time(s->time) == ns_of_time(e->mtime);
 
 	/* A migration may have made it a replicated file since the write. */
 	if ((e->flags & E_SMALL) != 0 || !file_settles(e) ||
-	    ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
-	    ((e->flags & E_SETTLED) != 0 && (!s->own || time_after(e->ctime, s->time))))
+	    ed->conflict_nr >= SETTLE_CONFLICTS_MAX)
 		return EDIT_NOTHING;
+	if (is_settled && (!s->own || is_stored || mtime_may_be_newer(e, s->as_of)))
+		return EDIT_NOTHING;
+	if (mtime_may_be_newer(e, s->as_of))
+		return EDIT_ARRAY;
 	/* If nobody has written, a time that was set must go on hiding the earlier writes. */
-	if (ns_of_time(s->time) != ns_of_time(e->mtime))
+	if (!is_stored) {
 		e->obj_hlc = 0;
-	e->mtime = s->time;
-	if (time_after(s->time, e->ctime))
-		e->ctime = s->time;
+		e->mtime = s->time;
+		if (time_after(s->time, e->ctime))
+			e->ctime = s->time;
+	}
 	e->flags = (e->flags & ~E_ARRAY_TIME) | E_SETTLED;
 	return 0;
 }
@@ -89,34 +105,54 @@ shows_array_time(const struct dfs_inode *inode)
 	return (inode_entry(inode).flags & E_ARRAY_TIME) != 0;
 }
 
+/* Store the time that stat shows now. With if_long, a file that fits into a cell needs none. */
+static int
+settle_from_array(dfs_t *dfs, struct dfs_inode *inode, bool own, bool if_long)
+{
+	struct settling s = {.own = own};
+	struct stat st;
+	int rc = inode_refresh(dfs, inode, NULL);
+
+	if (rc != 0)
+		return rc;
+	inode_stat(dfs, inode, &st);
+	if (if_long && shows_array_time(inode) &&
+	    (uint64_t)st.st_size <= dc_cont_placement(dfs->coh).cell_bytes)
+		return 0;
+	s.time = st.st_mtim;
+	s.as_of = st.st_ctim;
+	rc = inode_edit(dfs, inode, 0, settle_fn, &s);
+	return rc == EDIT_ARRAY ? 0 : rc; /* the time was set once more, and the array tells it */
+}
+
+static int
+settle_from_write(dfs_t *dfs, struct dfs_inode *inode, struct timespec wrote)
+{
+	struct settling s = {.time = wrote, .as_of = wrote, .own = true};
+	const int rc = inode_edit(dfs, inode, 0, settle_fn, &s);
+
+	return rc == EDIT_ARRAY ? settle_from_array(dfs, inode, true, false) : rc;
+}
+
 int
 file_settle(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dfs_open *o = inode->open;
 	uint64_t wrote_ns = atomic_load(&o->wrote_ns);
-	struct settling s = {.time = time_of_ns(wrote_ns), .own = true};
 	const bool exported = atomic_exchange(&o->exported, false);
-	const uint64_t cell_bytes = dc_cont_placement(dfs->coh).cell_bytes;
-	bool needed = true;
-	struct stat st;
-	int rc = 0;
+	int rc;
 
 	if (!exported && wrote_ns == 0)
 		return 0;
-	/* Whoever makes the file longer than a cell stores the time. */
-	if (!exported && shows_array_time(inode) && o->written_end <= cell_bytes) {
-		needed = false;
-	} else if (exported ||
-		   (shows_array_time(inode) && !series_is_outgrown(dfs, o->written_end))) {
-		rc = inode_refresh(dfs, inode, NULL);
-		inode_stat(dfs, inode, &st);
-		s.own = wrote_ns != 0;
-		if (!s.own || shows_array_time(inode) || time_after(st.st_mtim, s.time))
-			s.time = st.st_mtim;
-		needed = exported || !shows_array_time(inode) || (uint64_t)st.st_size > cell_bytes;
-	}
-	if (rc == 0 && needed)
-		rc = inode_edit(dfs, inode, 0, settle_fn, &s);
+	if (exported)
+		rc = settle_from_array(dfs, inode, wrote_ns != 0, false);
+	else if (shows_array_time(inode) &&
+		 o->written_end <= dc_cont_placement(dfs->coh).cell_bytes)
+		rc = 0; /* whoever makes the file longer than a cell stores the time */
+	else if (shows_array_time(inode) && !series_is_outgrown(dfs, o->written_end))
+		rc = settle_from_array(dfs, inode, true, true);
+	else
+		rc = settle_from_write(dfs, inode, time_of_ns(wrote_ns));
 	atomic_compare_exchange_strong(&o->wrote_ns, &wrote_ns, 0);
 	return rc;
 }

@@ -122,7 +122,7 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	if (wrote_ns != 0 && (e.flags & E_ARRAY_TIME) != 0 && !series_is_outgrown(dfs, written_end))
 		wrote_ns = 0;
 	/* As in file_settle(), a time that another client has set since then prevails. */
-	if ((e.flags & E_SETTLED) != 0 && time_after(e.ctime, time_of_ns(wrote_ns)))
+	if (mtime_may_be_newer(&e, time_of_ns(wrote_ns)))
 		wrote_ns = 0;
 	if (wrote_ns != 0)
 		e.flags |= E_SETTLED;

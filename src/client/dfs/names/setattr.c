@@ -24,6 +24,7 @@ enum {
 	ENTRY_ATTRS = DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME |
 		      DFS_SET_ATTR_UID | DFS_SET_ATTR_GID | DFS_SET_ATTR_KILL_SUID |
 		      DFS_SET_ATTR_IF_OWNER | DFS_SET_ATTR_NOW,
+	TIME_FLAGS = E_SETTLED | E_ARRAY_TIME,
 };
 
 static mode_t
@@ -93,7 +94,9 @@ struct change {
 	const struct stat *st;
 	int flags;
 	bool measured;
-	bool sets_id; /* the file gets a bit that a write has to clear */
+	bool
+	    is_writer; /* this mount has written to the file's array since it has stored the time */
+	bool sets_id;  /* the file gets a bit that a write has to clear */
 	uint64_t changed;
 };
 
@@ -119,7 +122,9 @@ static int
 change_fn(struct edit *ed, void *arg)
 {
 	const int touch = DFS_SET_ATTR_NOW | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME;
+	const uint32_t time_flags = ed->e.flags & TIME_FLAGS;
 	struct change *c = arg;
+	int rc;
 
 	c->sets_id = (c->flags & DFS_SET_ATTR_MODE) != 0 && S_ISREG(ed->e.mode) &&
 		     without_suid(c->st->st_mode) != c->st->st_mode &&
@@ -132,7 +137,12 @@ change_fn(struct edit *ed, void *arg)
 		return EPERM;
 	if ((c->flags & DFS_SET_ATTR_MTIME) != 0 && !c->measured && entry_is_measured(&ed->e))
 		return EDIT_ARRAY;
-	return is_repetition(ed, c) ? EDIT_NOTHING : attrs_apply(ed, c->st, c->flags, c->changed);
+	if (is_repetition(ed, c))
+		return EDIT_NOTHING;
+	rc = attrs_apply(ed, c->st, c->flags, c->changed);
+	if (!c->is_writer) /* see attr/file_times.c */
+		ed->e.flags = (ed->e.flags & ~TIME_FLAGS) | time_flags;
+	return rc;
 }
 
 static int
@@ -153,12 +163,15 @@ change_time(struct change *c)
 {
 	int rc = change_part(c, 0);
 	struct dfs_entry e;
+	struct dfs_open *o;
 
 	if (rc != EDIT_ARRAY)
 		return rc;
 	inode_lock(c->inode);
-	if (S_ISREG(c->inode->type) && c->inode->open != NULL)
-		atomic_store(&c->inode->open->wrote_ns, 0);
+	o = S_ISREG(c->inode->type) ? c->inode->open : NULL;
+	if (o != NULL)
+		c->is_writer = atomic_exchange(&o->wrote_ns, 0) != 0 || o->exported;
+	c->is_writer |= c->inode->delay != NULL;
 	inode_unlock(c->inode);
 	e = inode_entry(c->inode);
 	rc = S_ISDIR(e.mode) ? dir_measure(c->dfs, c->inode, &e) : inode_measure(c->dfs, c->inode);
