@@ -99,7 +99,8 @@ enum deleg_rep_flags {
 
 enum { DELEG_ONLY_ASK = 1 };  /* as the grant of a FREE, or the tag of a TAKE: change nothing */
 enum { DELEG_AHEAD = 1 };     /* as the tag of a GET: no call waits for it, so it recalls nothing */
-enum { DELEG_FOR_PAGES = 2 }; /* as the tag of an entry's GET: recent changes do not refuse it */
+enum { DELEG_FOR_PAGES = 2 }; /* as the tag of a part's GET: recent changes do not refuse it */
+enum { DELEG_IN_TURN = 3 };   /* the same for a home's GET, from level 11 on */
 
 /* Tags of requests to a home: */
 enum {

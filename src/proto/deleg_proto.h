@@ -29,7 +29,7 @@ struct deleg_req {
 	uint64_t user, client; /* as in struct deleg_note, like tag */
 	uint64_t key;          /* the number of a file in its home, or deleg_key() of an entry */
 	/* CLOSE: also end the open delegations of so many predecessors of the user. GET: 0,
-	 * DELEG_AHEAD or DELEG_FOR_PAGES. RANGES: a later list has a higher one. */
+	 * DELEG_AHEAD, DELEG_FOR_PAGES or DELEG_IN_TURN. RANGES: a later list has a higher one. */
 	uint32_t tag;
 };
 

@@ -320,7 +320,9 @@ test('sim_medium', executable('test_sim_medium', 'scenarios/delegation/test_medi
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: ['sim', 'sanitized'])
 test_sim_turns = executable('test_sim_turns', 'scenarios/delegation/test_turns.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_turns', test_sim_turns, env: {'SIM_RUNS': '1'}, suite: 'sim')
+test('sim_turns', test_sim_turns, args: ['turns_are_cheap', 'turns_beside_faults'], env: {'SIM_RUNS': '1'}, suite: 'sim')
+test('sim_turns_insisting', test_sim_turns, args: ['reading_turns_are_cheap', 'test_names_held_lock', 'insisting_beside_faults'],
+  env: {'SIM_RUNS': '6'}, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_turns_many', test_sim_turns, env: long_run + {'SIM_RUNS': '300'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_cold', executable('test_sim_cold', 'scenarios/delegation/test_cold.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: ['sim', 'sanitized'])

@@ -331,6 +331,7 @@ struct dfs_open {
 	_Atomic bool lent;          /* helpers write under the write delegation (dfs_obj_lend()) */
 	_Atomic uint32_t *lease_ms; /* theirs, from dfs_obj_lend_publish(); under inode_lock() */
 	_Atomic bool appended; /* the mount has appended to it, and nobody else was writing it */
+	_Atomic bool keeps_writing; /* see write_keep() */
 	bool at_home_asked;
 	bool named_though_freed; /* its home has allowed a removal that has not taken place */
 	_Atomic bool resumed;    /* counted in dfs.resumed_nr */

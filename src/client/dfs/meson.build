@@ -9,7 +9,7 @@ dfs_sources = files(
   'delayed/calls.c', 'delayed/grant.c', 'delayed/loss.c',
   'delegation/batch.c', 'delegation/change.c', 'delegation/charge.c', 'delegation/dir_times.c', 'delegation/extension.c', 'delegation/first_chunk.c',
   'delegation/first_page.c', 'delegation/hold.c', 'delegation/jobs.c', 'delegation/link.c', 'delegation/locks.c', 'delegation/log.c', 'delegation/read.c', 'delegation/regain.c', 'delegation/report.c',
-  'delegation/sizes_ahead.c', 'delegation/table.c', 'delegation/time.c', 'delegation/trust.c', 'delegation/walk.c', 'delegation/watch.c', 'delegation/xattrs.c',
+  'delegation/sizes_ahead.c', 'delegation/table.c', 'delegation/time.c', 'delegation/trust.c', 'delegation/turns.c', 'delegation/walk.c', 'delegation/watch.c', 'delegation/xattrs.c',
   'delegation/helper/call.c', 'delegation/helper/follow.c', 'delegation/helper/publish.c',
   'inode/closing.c', 'inode/edit.c', 'inode/entry_copy.c', 'inode/execution.c', 'inode/guard.c', 'inode/keep.c', 'inode/lock.c', 'inode/opens.c', 'inode/orphan.c', 'inode/place.c',
   'inode/holes.c', 'inode/recall.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',

@@ -10,7 +10,7 @@ dfuse_warm_files = files(
   'bypass/open.c', 'cache.c', 'callers/caller.c', 'callers/charge.c', 'callers/charge_job.c', 'callers/idmap.c', 'calls.c', 'delay.c',
   'delegation.c', 'export.c', 'start/handles.c', 'names/gone.c', 'names/kernel_cache.c', 'names/moved.c', 'names/notify.c', 'names/path_walk.c',
   'names/second_id.c', 'node.c', 'opened.c', 'ops/kept_locks.c', 'ops/locks.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c',
-  'ops/ops_name.c', 'ops/ops_write.c', 'ops/ops_xattr.c', 'ops/protection.c', 'ops/setgid.c', 'ops/sorted_names.c', 'pages/ahead.c',
+  'ops/ops_name.c', 'ops/ops_write.c', 'ops/ops_xattr.c', 'ops/protection.c', 'ops/setgid.c', 'ops/sorted_names.c', 'ops/turns.c', 'pages/ahead.c',
   'pages/alias.c', 'pages/coherence.c', 'pages/direct.c', 'pages/exclusive.c', 'pages/failed_write.c', 'pages/flush.c',
   'pages/holes.c', 'pages/interest.c', 'pages/lapse.c', 'pages/mapped_read.c', 'pages/originals.c', 'pages/page_io.c', 'pages/pages.c',
   'pages/parts.c', 'pages/range_set.c', 'pages/reloads.c', 'pages/split_call.c', 'pages/tell.c', 'pages/told.c', 'pages/version.c', 'pages/write_chain.c',

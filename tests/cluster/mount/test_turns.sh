@@ -12,7 +12,7 @@ setup() {
 }
 
 # One series of commits has to meet the limit, because a slow machine adds renewals of leases, and a
-# server that has just started takes every file for open.
+# server that has just started takes every file for open. The count includes the queries after a commit.
 sqlite_takes_turns() {
 	mkdir "$mnt/turns"
 	python3 - "$(telemetry_port)" "$mnt/turns" "$work/other/turns" <<-'END'
@@ -23,7 +23,7 @@ sqlite_takes_turns() {
 		    connection = http.client.HTTPConnection("127.0.0.1", int(port))
 		    connection.request("GET", "/metrics")
 		    return sum(map(float, re.findall(r'(?m)^daos_engine_requests_total.*kind="client".* (\S+)$', connection.getresponse().read().decode())))
-		for name, row_nr, most in ("small", 10, 31), ("large", 2000, 46):
+		for name, row_nr, query_nr, most in ("small", 10, 0, 31), ("large", 2000, 0, 46), ("queried", 2000, 8, 100):
 		    dbs = [sqlite3.connect(f"{top}/{name}.db", isolation_level=None, timeout=60) for top in dirs]
 		    dbs[0].executescript("begin; create table t(a);" + "insert into t values (zeroblob(200));" * row_nr + "commit")
 		    count, deadline = None, time.monotonic() + 90
@@ -32,6 +32,8 @@ sqlite_takes_turns() {
 		        before = requests()
 		        for turn in range(TURN_NR):
 		            assert dbs[turn % 2].execute("insert into t values (0)").lastrowid == (row_nr := row_nr + 1)
+		            for query in range(query_nr):
+		                assert dbs[query % 2].execute("select max(rowid) from t").fetchall() == [(row_nr,)]
 		        count = (requests() - before) / TURN_NR
 		        print(f"{name}: {count:.1f} requests for a commit, at most {most}")
 		    assert count > 0 and dbs[0].execute("pragma integrity_check").fetchall() == [("ok",)]

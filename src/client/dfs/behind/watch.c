@@ -81,7 +81,7 @@ home_keep(struct delay *dl)
 	bool holds;
 
 	if (dl->home == NULL)
-		deleg_obtain_file(r, home, 0);
+		deleg_obtain_file(r, home, 0, WANT_FILE);
 	delegs_lock(r);
 	c = cached_find(r, home, false);
 	holds = deleg_holds(r, c) && (c->delay == NULL || c->delay == dl);

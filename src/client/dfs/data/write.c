@@ -415,8 +415,10 @@ static int
 append_array(struct appending *a, struct dfs_inode *inode)
 {
 	daos_handle_t oh;
-	int rc = write_prepare(a->dfs, inode, &oh);
+	int rc;
 
+	write_keep(inode);
+	rc = write_prepare(a->dfs, inode, &oh);
 	if (rc != 0 || (rc = append_alone(a, inode, oh)) != EDIT_ARRAY)
 		return rc;
 	rc = a->hold != NULL
@@ -482,6 +484,7 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 		return rc;
 	/* append_alone() in another mount takes no lock, so only the write delegation keeps it from
 	 * appending in between. */
+	write_keep(obj->inode);
 	rc = write_refresh(a.dfs, obj->inode, &(uint64_t){0}) ?: append_array(&a, obj->inode);
 	file_leave(a.dfs, obj->inode, false);
 	return rc;

@@ -160,8 +160,9 @@ doubt(struct delegs *r, struct cached *c)
 		return;
 	cached_clear(r, c);
 	c->version = 0;
+	c->doubted_ns = mono_ns() + DOUBT_MS * MS_NS;
 	for (uint32_t kind = 0; kind < GET_KIND_NR; kind++)
-		c->retry_ns[kind] = mono_ns() + DOUBT_MS * MS_NS;
+		c->retry_ns[kind] = c->doubted_ns;
 	deleg_leave(r, c, false);
 }
 

@@ -75,8 +75,9 @@ bool values_are_acls(const struct value *values, uint32_t nr);
 enum generation_kind {
 	/* Use only a delegation that the mount already holds. */
 	GENERATION_KNOWN,
-	GENERATION_OBTAIN, /* ask for the delegation if that is worth a request */
-	GENERATION_OPENS,  /* use only a delegation that also keeps the file open */
+	GENERATION_OBTAIN,  /* ask for the delegation if that is worth a request */
+	GENERATION_IN_TURN, /* ask for it even after a refusal, and in spite of recent changes */
+	GENERATION_OPENS,   /* use only a delegation that also keeps the file open */
 };
 /* Return a number that stays the same while no other client can have changed the file's array, or
  * its inode in the side object. 0: the mount has no read delegation of the file. */

@@ -171,6 +171,11 @@ is_worth_asking(struct delegs *r, struct cached *c, const struct asking *a)
 	if (want == WANT_FILE)
 		return (c->state == DELEG_NONE || (c->files >> key & 1) == 0) &&
 		       (now_ns >= c->retry_ns[GET_READ] || (c->refused >> key & 1) == 0);
+	if (want == WANT_FILE_IN_TURN)
+		return (c->state == DELEG_NONE || (c->files >> key & 1) == 0) &&
+		       r->link_nr < LINKS_MANY;
+	if (want == WANT_PART_IN_TURN)
+		return c->state == DELEG_NONE && r->link_nr < LINKS_MANY && now_ns >= c->doubted_ns;
 	if (want == WANT_PAGES || want == WANT_PAGED_ENTRY)
 		return c->state == DELEG_NONE;
 	if (now_ns < c->retry_ns[a->kind])
@@ -266,7 +271,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
 	c->ranges_nr = 0;
-	c->retries_at_lock = true;
+	c->has_retried = false;
 	c->opened = deleg->opened;
 	c->until_ns = until_ns;
 	if ((deleg->flags & DELEG_BRIEF) == 0)
@@ -284,6 +289,8 @@ refused(struct cached *c, const struct dc_deleg *deleg, uint32_t kind, int rc)
 	uint64_t bit = 1ULL << deleg->key % 64; /* the key of a part is a hash */
 
 	c->refused = rc != -DER_BUSY ? UINT64_MAX : now_ns < *retry_ns ? c->refused | bit : bit;
+	if (kind == GET_READ && *retry_ns != 0) /* this GET has waited for its time */
+		c->has_retried = false;
 	if (rc != -DER_BUSY || now_ns >= *retry_ns)
 		*retry_ns = now_ns + (rc == -DER_BUSY ? REFUSED_MS : FAILED_MS) * MS_NS;
 }
@@ -416,6 +423,22 @@ may_be_worth_asking(struct delegs *r, daos_obj_id_t id, struct asking *a)
 	return worth;
 }
 
+static uint32_t
+tag_of(enum want want)
+{
+	switch (want) {
+	case WANT_AHEAD:
+		return DELEG_AHEAD;
+	case WANT_FILE_IN_TURN:
+		return DELEG_IN_TURN;
+	case WANT_PART_IN_TURN:
+	case WANT_PAGED_ENTRY:
+		return DELEG_FOR_PAGES;
+	default:
+		return 0;
+	}
+}
+
 static bool
 obtain(struct slot s, enum want want, uint64_t key, const daos_obj_id_t file_and_data[2])
 {
@@ -425,9 +448,7 @@ obtain(struct slot s, enum want want, uint64_t key, const daos_obj_id_t file_and
 	    .want = want,
 	    .deleg = {.flags = want == WANT_WRITE ? DELEG_WRITE : 0,
 		      .user = dfs_user(r->dfs),
-		      .tag = want == WANT_AHEAD         ? DELEG_AHEAD
-			     : want == WANT_PAGED_ENTRY ? DELEG_FOR_PAGES
-							: 0,
+		      .tag = tag_of(want),
 		      .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME : NULL,
 		      .key = key}};
 	daos_obj_id_t id = s.oid;
@@ -514,9 +535,9 @@ deleg_obtain(struct slot s, enum want want)
 }
 
 bool
-deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key)
+deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key, enum want want)
 {
-	return obtain((struct slot){.dfs = r->dfs, .oid = home}, WANT_FILE, key, NULL);
+	return obtain((struct slot){.dfs = r->dfs, .oid = home}, want, key, NULL);
 }
 
 bool
@@ -552,8 +573,9 @@ delegs_note_lock(struct slot s)
 		return;
 	object_lock(r, s.oid);
 	c = cached_find(r, s.oid, false);
-	if (c != nullptr && c->retries_at_lock && mono_ns() < c->retry_ns[GET_READ]) {
-		c->retries_at_lock = false;
+	if (c != nullptr && !c->has_retried && mono_ns() < c->retry_ns[GET_READ] &&
+	    mono_ns() >= c->doubted_ns) {
+		c->has_retried = true;
 		c->retry_ns[GET_READ] = 0;
 	}
 	object_unlock(r, s.oid);

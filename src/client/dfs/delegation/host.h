@@ -118,6 +118,12 @@ uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
 /* Get the delegation of an open file's entry, unless the mount holds its directory. Returns whether
  * it has either. */
 bool dfs_entry_cover(dfs_obj_t *obj);
+/* After a lock, get the delegations of an open file and of its directory's time, although other
+ * nodes have changed them lately. Returns whether the mount has those of the file. */
+bool dfs_turn_cover(dfs_obj_t *obj);
+/* Give the file's write delegation back, so that the next holder of a lock can have the read
+ * delegation. Returns whether the mount has done so. */
+bool dfs_write_return(dfs_obj_t *obj);
 /* Ask for a read delegation that a watch of an open file can use. */
 void dfs_watch_prepare(dfs_obj_t *obj);
 /* Get a delegation for such a watch even if others are changing the file. Returns whether the mount

@@ -145,7 +145,8 @@ struct cached {
 	uint64_t until_ns;
 	/* After a refusal: the earliest time for another GET of each kind. */
 	uint64_t retry_ns[GET_KIND_NR];
-	bool retries_at_lock; /* each grant allows one earlier GET, by delegs_note_lock() */
+	uint64_t doubted_ns; /* a change with an unknown outcome may be executed until then */
+	bool has_retried; /* delegs_note_lock() has allowed the one earlier GET after a refusal */
 	struct list target_leases;
 	struct list watches;
 	daos_obj_id_t file; /* for a page delegation: its file */
@@ -434,10 +435,12 @@ enum want {
 	WANT_AHEAD, /* a directory that is fetched ahead; no call waits for it */
 	WANT_WRITE,
 	WANT_FILE,
+	WANT_FILE_IN_TURN, /* the same, even if the file keeps changing */
 	WANT_PAGES,
 	WANT_PART,
-	WANT_ENTRY,       /* the part for an entry, at once instead of after some misses */
-	WANT_PAGED_ENTRY, /* the same, even if the entry keeps changing */
+	WANT_ENTRY,        /* the part for an entry, at once instead of after some misses */
+	WANT_PART_IN_TURN, /* the same or the time, even if it keeps changing */
+	WANT_PAGED_ENTRY,  /* the same for an entry, at all costs */
 	/* These extend the read delegation of a widened directory: after some misses, and at once.
 	 */
 	WANT_EXTENSION,
@@ -449,7 +452,7 @@ void delegs_session_set(struct delegs *r, uint64_t session);
 /* Get a delegation of the slot's object if that is worth a request. True: there is a new one. */
 bool deleg_obtain(struct slot s, enum want want);
 /* The same for a file of a home. */
-bool deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key);
+bool deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key, enum want want);
 /* The same for a file's page delegation. Its writers change the object `data`. */
 bool deleg_obtain_pages(struct delegs *r, daos_obj_id_t file, daos_obj_id_t data);
 /* With the lock: return when the delegation's lease ends, or 0 if the mount does not hold it. */

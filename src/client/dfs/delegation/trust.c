@@ -50,6 +50,8 @@ delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind kind)
 {
 	struct delegs *r = dfs->delegs;
 	uint64_t key, generation, pause_ns = 0;
+	const bool obtains = kind == GENERATION_OBTAIN || kind == GENERATION_IN_TURN;
+	const enum want want = kind == GENERATION_IN_TURN ? WANT_FILE_IN_TURN : WANT_FILE;
 	daos_obj_id_t home;
 	bool getting;
 
@@ -57,10 +59,10 @@ delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind kind)
 		return 0;
 	home = file_home(dfs, oid, &key);
 	/* The jobs of a listing need the same few homes at the same time. */
-	while ((generation = generation_get(r, home, key, kind, &getting)) == 0 &&
-	       kind == GENERATION_OBTAIN && getting && jobs_pause(&pause_ns) == 0)
+	while ((generation = generation_get(r, home, key, kind, &getting)) == 0 && obtains &&
+	       getting && jobs_pause(&pause_ns) == 0)
 		;
-	if (generation == 0 && kind == GENERATION_OBTAIN && deleg_obtain_file(r, home, key))
+	if (generation == 0 && obtains && deleg_obtain_file(r, home, key, want))
 		generation = generation_get(r, home, key, kind, &getting);
 	return generation;
 }

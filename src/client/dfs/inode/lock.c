@@ -90,26 +90,41 @@ holder_remove(dfs_t *dfs, struct locking *l, uint64_t client)
 	return rc == EBUSY ? EAGAIN : rc;
 }
 
+/* Return a record that is in the way of l->wanted, or NULL. As at the target, a kept lock counts
+ * only if no other does: its mount need not give it back before then. */
+static const struct lock_record *
+blocker_find(const struct locking *l)
+{
+	const struct lock_record *kept = NULL;
+
+	for (const struct lock_record *r = l->records; r < l->records + l->record_nr; r++) {
+		const struct dfs_range_lock other = lock_of(r);
+
+		if (!dfs_locks_conflict(&other, l->wanted))
+			continue;
+		if (!other.kept)
+			return r;
+		kept = r;
+	}
+	return kept;
+}
+
 /* Take over the stored value of the locks, and keep those of other holders, who include this
  * mount's former sessions. Returns EAGAIN if a live holder has a lock that conflicts with
  * l->wanted. */
 static int
 others_check(dfs_t *dfs, struct locking *l, const struct value *v)
 {
+	const struct lock_record *blocker;
 	int rc = 0;
 
 	free(l->records);
 	l->records = v->buf;
 	l->record_nr = v->len / sizeof(struct lock_record);
 	records_drop(l, l->own.session, &dfs->id);
-	for (uint32_t i = 0; rc == 0 && l->wanted != NULL && i < l->record_nr;) {
-		uint64_t client = le64toh(l->records[i].session);
-
-		l->other = lock_of(&l->records[i++]);
-		if (!dfs_locks_conflict(&l->other, l->wanted))
-			continue;
-		rc = holder_remove(dfs, l, client);
-		i = 0;
+	while (rc == 0 && l->wanted != NULL && (blocker = blocker_find(l)) != NULL) {
+		l->other = lock_of(blocker);
+		rc = holder_remove(dfs, l, le64toh(blocker->session));
 	}
 	return rc;
 }

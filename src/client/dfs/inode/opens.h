@@ -92,6 +92,8 @@ int write_tell_exact(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t
 /* write_begin() that makes sure that nearly a whole lease is left. *ret_until_ns gets the end of
  * that lease. */
 int write_refresh(dfs_t *dfs, struct dfs_inode *inode, uint64_t *ret_until_ns);
+/* From now until the last close, dfs_write_return() ends no lease early. */
+void write_keep(struct dfs_inode *inode);
 /* write_begin() for a change of the inode alone, for which other mounts keep their pages. */
 int inode_write_begin(dfs_t *dfs, struct dfs_inode *inode);
 /* Is this a library that writes under the delegation of its dfuse, which has the file open? */

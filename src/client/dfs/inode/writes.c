@@ -232,6 +232,37 @@ write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 		grant_close_soon(dfs, inode->oid, g);
 }
 
+void
+write_keep(struct dfs_inode *inode)
+{
+	if (inode->open->keeps_writing)
+		return;
+	inode_lock(inode);
+	inode->open->keeps_writing = true;
+	inode_unlock(inode);
+}
+
+/* A write that is under way meets the same as if the lease had ended. Libraries and appends count
+ * on the time that is left of it. */
+bool
+dfs_write_return(dfs_obj_t *obj)
+{
+	struct dfs_inode *inode = obj->inode;
+	struct dfs_open *o = inode->open;
+	struct file_grant g = {};
+
+	inode_lock(inode);
+	if (o->write_ns != 0 && !o->lent && !o->keeps_writing && !o->delaying) {
+		g = o->writing;
+		o->writing.grant = 0;
+		o->write_ns = 0;
+	}
+	inode_unlock(inode);
+	if (g.grant != 0)
+		(void)grant_close(obj->dfs, inode->oid, g);
+	return g.grant != 0;
+}
+
 int
 dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 {

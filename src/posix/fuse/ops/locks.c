@@ -23,6 +23,7 @@
 #include "posix/fuse/delay.h"
 #include "posix/fuse/ops/kept_locks.h"
 #include "posix/fuse/ops/ops.h"
+#include "posix/fuse/ops/turns.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
@@ -60,6 +61,7 @@ struct locks {
 	pid_t pid;                   /* that has taken the last lock */
 	uint64_t changed_ns;
 	struct queued *queued; /* under the node's lock */
+	struct turns turns;    /* the same */
 };
 
 /* A request that is in a target's queue. Those for the same range wait behind it, in dfuse. */
@@ -559,13 +561,21 @@ static int
 writes_publish(struct handle *h, bool mappings)
 {
 	int rc = mappings ? mappings_flush(h->node->vol->d, NULL) : 0;
+	struct locks *locks;
 
 	if (rc == 0)
 		rc = delay_end(h->node);
 	bypass_writes_note(h->node);
 	if (rc == 0)
 		rc = dfs_obj_flush(h->obj);
-	return rc == 0 ? dfs_obj_sync(h->obj) : rc;
+	if (rc == 0)
+		rc = dfs_obj_sync(h->obj);
+	node_lock(h->node);
+	locks = h->node->opened->locks;
+	node_unlock(h->node);
+	if (rc == 0 && locks != NULL)
+		turn_end(h, &locks->turns);
+	return rc;
 }
 
 static bool
@@ -1056,6 +1066,7 @@ static void
 reply_taken(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
+	struct turns *turns = &n->opened->locks->turns;
 	uint64_t asked_ns = dfuse_now_ns();
 	struct file_state state;
 	bool good, queued;
@@ -1065,9 +1076,12 @@ reply_taken(fuse_req_t req, struct handle *h)
 	if (n->vol->d->late_change_nr > 0 && may_have_inherited(h))
 		late_changes_await(h);
 	h->in_read = false;
+	turn_begin(h, turns);
 	good = dfs_ostat(n->vol->dfs, h->obj, &st) == 0;
 	/* Without an answer the pages go, and whoever needs them gets the error. */
-	if (!good)
+	if (good)
+		turn_note_state(h, turns, &st);
+	else
 		pages_distrust(n);
 	state = file_state_known(n, good ? asked_ns : 0);
 	size_lower(n, &state, true);

@@ -260,7 +260,7 @@ home_get(struct call *c, struct record *r, uint64_t now_ns)
 	bool others = is_within(now_ns, r->brief_ns, DELEG_BRIEF_MS);
 
 	if (is_within(now_ns, r->recalled_ns, QUIET_MS))
-		files = asked & ~r->recalled;
+		files = c->m.tag == DELEG_IN_TURN ? asked : asked & ~r->recalled;
 	files = files_unwritten(c, r, brief ? files & asked : files);
 	if ((files & asked) == 0 || !may_add(c, deleg_find(r, c->session)))
 		return;

@@ -16,6 +16,7 @@ constexpr uint32_t NODE_MAX = 3;
 constexpr uint32_t TURN_NR = 24;
 constexpr uint32_t RECORD_NR = 6; /* of a journal */
 constexpr uint64_t CHUNK_BYTES = 512 << 10;
+constexpr uint64_t TICK_NS = 5 * SC_MS;      /* of a directory's time */
 constexpr uint64_t SETTLED_NS = 20 * SC_SEC; /* the targets know all delegations by then */
 
 static const struct dfs_range_lock whole = {.last = INT64_MAX, .exclusive = true};
@@ -33,11 +34,14 @@ struct site {
 	struct member members[NODE_MAX];
 	uint32_t member_nr;
 	daos_oclass_id_t class;
-	uint64_t value; /* of the last write of the counter that has returned */
+	uint64_t value;         /* of the last write of the counter that has returned */
+	uint64_t padding_bytes; /* enough of them give the counter an array */
+	uint64_t named_ns;      /* when the last removal of a journal began that has returned */
 	bool has_images;
+	bool insists; /* on delegations after a lock, as in posix/fuse/ops/turns.h */
 	daos_obj_id_t images[TURN_NR]; /* files with arrays; each turn removes the last one */
 	uint32_t image_nr;
-	uint32_t read_nr, commit_nr; /* requests of the nodes */
+	uint32_t read_nr, commit_nr, query_nr; /* requests of the nodes */
 };
 
 static uint64_t
@@ -71,6 +75,13 @@ value_write(dfs_obj_t *f, uint64_t off, uint64_t value)
 	OK(io_buffer(f->dfs, f, &value, sizeof(value), off, nullptr, true, nullptr));
 }
 
+/* The size of the counter's file, which grows with each turn. */
+static uint64_t
+counter_bytes(const struct site *s, uint64_t value)
+{
+	return s->padding_bytes + (value + 1) * sizeof(value);
+}
+
 /* --- a turn --- */
 
 /* A node that was away has no session until its agent has renewed the lease. */
@@ -92,7 +103,11 @@ lock_set(struct member *m, uint64_t session, bool takes)
 	const struct dfs_locks locks = {
 	    .session = session, .v = &whole, .nr = takes, .old = &whole, .old_nr = !takes};
 
+	if (m->site->insists && !takes)
+		(void)dfs_write_return(m->counter);
 	OK(dfs_locks_set(m->counter, &locks, takes ? &whole : nullptr, nullptr));
+	if (m->site->insists && takes)
+		(void)dfs_turn_cover(m->counter);
 }
 
 static void
@@ -102,7 +117,11 @@ state_check(struct member *m)
 
 	SC_CHECK(dfs_stat(m->host.dfs, nullptr, "journal", &st) == ENOENT);
 	OK(dfs_stat(m->host.dfs, nullptr, "counter", &st));
-	SC_CHECK((uint64_t)st.st_size == (m->site->value + 1) * sizeof(uint64_t));
+	SC_CHECK((uint64_t)st.st_size == counter_bytes(m->site, m->site->value));
+	if (m->site->insists) {
+		OK(dfs_ostat(m->host.dfs, m->host.dfs->root, &st));
+		SC_CHECK(ns_of_time(st.st_mtim) + TICK_NS >= m->site->named_ns);
+	}
 	SC_CHECK(value_read(m->counter) == m->site->value);
 }
 
@@ -131,6 +150,7 @@ turn_take(void *member)
 	const uint64_t value = s->value + 1;
 	const uint64_t session = session_get(m);
 	dfs_obj_t *journal;
+	uint64_t began_ns;
 
 	if (roll(s, 2) == 0) /* this read comes too early for a grant */
 		SC_CHECK(value_read(m->counter) == s->value);
@@ -141,11 +161,13 @@ turn_take(void *member)
 		    0, nullptr, &journal));
 	for (uint32_t i = 0; i < RECORD_NR; i++)
 		value_write(journal, i * sizeof(value), value);
-	value_write(m->counter, value * sizeof(value), value);
+	value_write(m->counter, counter_bytes(s, value) - sizeof(value), value);
 	value_write(m->counter, 0, value);
 	s->value = value;
 	OK(dfs_release(journal));
+	began_ns = dc_clock_ns(true);
 	OK(dfs_unlink(m->host.dfs, nullptr, "journal", false, &(struct dfs_entry){}));
+	s->named_ns = began_ns;
 	state_check(m);
 	if (s->has_images && roll(s, 2) == 0)
 		image_replace(m);
@@ -160,6 +182,7 @@ look(void *member)
 {
 	struct member *m = member;
 	const uint64_t least = m->site->value;
+	struct stat st;
 	const int rc = dfs_lookup_rel(m->host.dfs, nullptr, "journal", O_RDONLY, &m->journal,
 				      nullptr, nullptr);
 
@@ -168,7 +191,13 @@ look(void *member)
 		m->journal_value = value_read(m->journal);
 	else
 		m->journal = nullptr;
+	if (m->site->insists) { /* the lock may be that of other bytes, and a write under way */
+		(void)dfs_write_return(m->counter);
+		(void)dfs_turn_cover(m->counter);
+	}
 	SC_CHECK(value_read(m->counter) >= least);
+	OK(dfs_ostat(m->host.dfs, m->counter, &st));
+	SC_CHECK((uint64_t)st.st_size >= counter_bytes(m->site, least));
 	return 0;
 }
 
@@ -192,14 +221,14 @@ counter_open(void *member)
 {
 	struct member *m = member;
 
-	OK(dfs_open(m->host.dfs, nullptr, "counter", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0,
-		    nullptr, &m->counter));
-	value_write(m->counter, 0, 0);
+	OK(dfs_open(m->host.dfs, nullptr, "counter", S_IFREG | 0644, O_RDWR | O_CREAT,
+		    m->site->padding_bytes > 0 ? m->site->class : 0, 0, nullptr, &m->counter));
+	value_write(m->counter, m->site->padding_bytes, 0);
 	return 0;
 }
 
 static struct site *
-site_open(uint64_t seed)
+site_open(uint64_t seed, uint64_t padding_bytes)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_4P1G2, OC_RP_2G2, OC_EC_2P1G2};
 	const struct sc_conf conf = {.seed = seed,
@@ -212,6 +241,7 @@ site_open(uint64_t seed)
 
 	SC_CHECK(s != nullptr);
 	s->member_nr = 2 + seed % 2;
+	s->padding_bytes = padding_bytes;
 	s->class = classes[seed / 2 % countof(classes)];
 	sc_open_tank(&s->sc, &conf, 64ULL << 20, 0);
 	for (struct member *m = s->members; m < s->members + s->member_nr; m++) {
@@ -255,6 +285,7 @@ requests_count(const struct sim_net_msg *msg, void *site)
 		if (msg->from_node != m->host.node->id)
 			continue;
 		s->read_nr += sc_msg_has(msg, OPC_OBJ_FETCH, 0) + sc_msg_has(msg, OPC_OBJ_LIST, 0);
+		s->query_nr += sc_msg_has(msg, OPC_OBJ_QUERY_KEY, 0);
 		s->commit_nr += sc_msg_has(msg, OPC_TX_COMMIT, 0);
 	}
 	return false;
@@ -265,7 +296,7 @@ requests_count(const struct sim_net_msg *msg, void *site)
 static void
 turns_are_cheap(uint64_t seed)
 {
-	struct site *s = site_open(seed);
+	struct site *s = site_open(seed, 0);
 
 	for (uint32_t turn = 0; turn < 2 * s->member_nr; turn++)
 		on(&s->members[turn % s->member_nr], turn_take);
@@ -276,6 +307,76 @@ turns_are_cheap(uint64_t seed)
 	sim_net_lose_if(s->sc.sn, nullptr, nullptr);
 	SC_CHECK(s->read_nr > 0 && s->read_nr <= 4 * TURN_NR);
 	SC_CHECK(s->commit_nr == 0);
+	site_close(s);
+}
+
+static int
+turn_examine(void *member)
+{
+	struct member *m = member;
+	const uint64_t session = session_get(m);
+	struct stat st;
+
+	lock_set(m, session, true);
+	OK(dfs_ostat(m->host.dfs, m->counter, &st));
+	SC_CHECK((uint64_t)st.st_size == counter_bytes(m->site, m->site->value));
+	OK(dfs_ostat(m->host.dfs, m->host.dfs->root, &st));
+	lock_set(m, session, false);
+	return 0;
+}
+
+/* Right after another node's change, only the first turn of a reader asks for sizes and inodes. */
+static void
+reading_turns_are_cheap(uint64_t seed)
+{
+	struct site *s = site_open(seed, DFS_SMALL_MAX);
+
+	s->insists = true;
+	for (uint32_t turn = 0; turn < TURN_NR; turn++) {
+		on(&s->members[turn % s->member_nr], turn_take);
+		for (uint32_t i = 0; i < s->member_nr; i++)
+			on(&s->members[i], turn_examine);
+		sim_net_lose_if(s->sc.sn, requests_count, s);
+		for (uint32_t i = 0; i < s->member_nr; i++)
+			on(&s->members[i], turn_examine);
+		sim_net_lose_if(s->sc.sn, nullptr, nullptr);
+	}
+	SC_CHECK(s->read_nr + s->query_nr < TURN_NR / 4);
+	site_close(s);
+}
+
+static int
+kept_and_held_set(void *member)
+{
+	static const struct dfs_range_lock both[] = {{.last = INT64_MAX, .kept = true},
+						     {.first = 1, .last = 1, .exclusive = true}};
+	struct member *m = member;
+
+	return dfs_locks_set(m->counter,
+			     &(struct dfs_locks){.session = session_get(m), .v = both, .nr = 2},
+			     &both[1], nullptr);
+}
+
+static int
+blocker_is_held(void *member)
+{
+	struct member *m = member;
+	struct dfs_range_lock other;
+
+	SC_CHECK(dfs_lock_test(m->counter, session_get(m), &whole, &other) == EAGAIN);
+	SC_CHECK(!other.kept && other.exclusive);
+	return 0;
+}
+
+/* F_GETLK would ask for the kept lock over and over, because the target recalls none while a held
+ * one is in the way too. */
+static void
+test_names_held_lock(uint64_t seed)
+{
+	struct site *s = site_open(seed, 0);
+
+	on(&s->members[0], kept_and_held_set);
+	on(&s->members[1], blocker_is_held);
 	site_close(s);
 }
 
@@ -347,9 +448,8 @@ turn_disturbed(struct member *m)
 }
 
 static void
-turns_beside_faults(uint64_t seed)
+faults_play(struct site *s)
 {
-	struct site *s = site_open(seed);
 	struct sim_link link = sim_link_default;
 	uint32_t idx = 0;
 
@@ -377,12 +477,31 @@ turns_beside_faults(uint64_t seed)
 	site_close(s);
 }
 
+static void
+turns_beside_faults(uint64_t seed)
+{
+	faults_play(site_open(seed, 0));
+}
+
+static void
+insisting_beside_faults(uint64_t seed)
+{
+	struct site *s = site_open(seed, seed % 5 != 0 ? DFS_SMALL_MAX : 0);
+
+	s->insists = true;
+	faults_play(s);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"turns_are_cheap", turns_are_cheap},
-						 {"turns_beside_faults", turns_beside_faults},
-						 {nullptr, nullptr}};
+	static const struct sc_scene scenes[] = {
+	    {"turns_are_cheap", turns_are_cheap},
+	    {"turns_beside_faults", turns_beside_faults},
+	    {"reading_turns_are_cheap", reading_turns_are_cheap},
+	    {"test_names_held_lock", test_names_held_lock},
+	    {"insisting_beside_faults", insisting_beside_faults},
+	    {nullptr, nullptr}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
