@@ -173,6 +173,28 @@ class Files(unittest.TestCase):
         for fs in self.fs, trusting:
             self.assertRaises(FileNotFoundError, fs.cat_file, path)
 
+    def test_deep_paths_of_other_calls(self):
+        path, native = f"{self.top}/a/b/c/f", sys.modules["pydaos._native"]
+
+        def write(mode):
+            with self.fs.open(path, mode) as file:
+                file.write(b"data")
+        write("wb")
+        for call in lambda: write("wb"), lambda: write("ab"), lambda: self.fs.info(path), lambda: self.fs.mv(path, path + "2"):
+            self.fs.exists(path)
+            with mock.patch.object(native, "call_each", wraps=native.call_each) as calls:
+                with mock.patch.object(native, "lookup", wraps=native.lookup) as walks:
+                    call()
+            self.assertEqual((len(calls.call_args_list[0].args[0]), walks.call_count), (4, 0))
+        os.rename(self.mounted / "a/b", self.mounted / "old")
+        self.assertFalse(self.fs.exists(path + "2"))
+        write("wb")
+        self.assertEqual([os.listdir(self.mounted / name / "c") for name in ("a/b", "old")], [["f"], ["f2"]])
+        os.chmod(self.mounted / "a", 0o600)
+        self.assertRaises(PermissionError, self.fs.info, path)
+        self.assertRaises(PermissionError, write, "wb")
+        os.chmod(self.mounted / "a", 0o700)
+
     def test_holes_and_empty_files(self):
         with open(self.mounted / "sparse", "wb") as file:
             file.write(b"a")

@@ -381,16 +381,20 @@ stat_tuple(const struct stat *st)
 			     (double)st->st_ctim.tv_sec + (double)st->st_ctim.tv_nsec / 1e9);
 }
 
+/* What a lookup has just found needs no second read of its entry. */
 static PyObject *
 file_stat(PyObject *module, PyObject *args)
 {
+	int is_just_found = false, rc = ESTALE;
 	struct file *file;
 	struct stat st;
-	int rc;
 
-	if (!PyArg_ParseTuple(args, "O&", as_file, &file))
+	if (!PyArg_ParseTuple(args, "O&|p", as_file, &file, &is_just_found))
 		return NULL;
-	WITHOUT_GIL(rc = dfs_ostat(file->dfs, file->obj, &st));
+	if (is_just_found)
+		WITHOUT_GIL(rc = dfs_stat_found(file->obj, &st));
+	if (rc == ESTALE)
+		WITHOUT_GIL(rc = dfs_ostat(file->dfs, file->obj, &st));
 	return rc != 0 ? raise_errno(rc) : stat_tuple(&st);
 }
 

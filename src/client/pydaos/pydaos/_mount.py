@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, cast
 
 from . import _native
 from ._errors import EVICTED, is_system_error, require_names
-from ._paths import LOOK, O_PATH, STORE, Opened, Result, Walker
+from ._paths import LOOK, O_PATH, STORE, Opened, Result, Walker, call_one
 
 BACKUP_STATE = 2  # a result of reserved()
 LIST_BATCH = 128
@@ -39,6 +39,11 @@ class Stat(NamedTuple):
 def absolute(*parts: str | os.PathLike[str]) -> str:
     """Join the parts to a path from the container's root. As in `os.path.join`, an absolute part replaces those before it."""
     return "/" + posixpath.normpath(posixpath.join("/", *parts)).lstrip("/")
+
+
+def _is_deep(path: str) -> bool:
+    """Can a `Walker` save round trips for it? It does not resolve the ".." of `Mount.follow()`."""
+    return path.count("/") > 2 and absolute(path) == path
 
 
 def reserved(path: str, st: Stat) -> int:
@@ -136,10 +141,13 @@ class Mount:
         with self.naming(path):
             return _native.lookup(self._connected(), os.fsencode(path), flags)
 
+    def _get_walker(self) -> Walker:
+        walker = self._walker = self._walker or Walker(self.lookup("/")[0], self._expiry_s)
+        return walker
+
     def call_each(self, paths: Mapping[str, tuple[Any, ...]], verb: int, flags: int = os.O_RDONLY) -> dict[str, Result]:
         """In parallel, and with one lookup for each directory. LOAD opens a file that it does not fetch."""
-        walker = self._walker = self._walker or Walker(self.lookup("/")[0], self._expiry_s)
-        return walker.call(paths, verb, flags)
+        return self._get_walker().call(paths, verb, flags)
 
     def store_files(self, files: Mapping[str, bytes], flags: int) -> dict[str, Result]:
         """Store whole files, and create their directories. The flag may be O_EXCL."""
@@ -177,13 +185,19 @@ class Mount:
         """The directory that contains a path, and the name in it."""
         parent, name = posixpath.split(path)
         with self.naming(path):
-            return self.open_dir(parent), os.fsencode(name)
+            if not _is_deep(path):
+                return self.open_dir(parent), os.fsencode(name)
+            directory = self._get_walker().parent(path)
+        if isinstance(directory, int):
+            raise self.error(directory, path)
+        return cast(Opened, directory).file, os.fsencode(name)
 
     def stat(self, path: str) -> Stat:
         """A link to a container is a directory, as in the listing of its parent."""
         with self.naming(path):
-            file, mode = self.lookup(path, O_PATH | os.O_NOFOLLOW)
-            return Stat(*_native.stat(self.lookup(path)[0] if stat.S_ISLNK(mode) else file))
+            flags = O_PATH | os.O_NOFOLLOW
+            file, mode = call_one(LOOK, flags, *self.place(path))[:2] if _is_deep(path) else self.lookup(path, flags)
+            return Stat(*_native.stat(self.lookup(path)[0] if stat.S_ISLNK(mode) else file, True))
 
     def refuse_cont_link(self, path: str) -> None:
         """Raise EREMOTE if the path names a link to a container, which only looks like an empty directory."""
@@ -252,7 +266,7 @@ class Mount:
         directory, name = self.place(path)
         new_parent, new_name = posixpath.split(new_path)
         try:
-            new_directory = directory if new_parent == posixpath.dirname(path) else self.open_dir(new_parent)
+            new_directory = directory if new_parent == posixpath.dirname(path) else self.place(new_path)[0]
         except FileNotFoundError:
             self.lookup(path, O_PATH | os.O_NOFOLLOW)
             self.makedirs(new_parent)

@@ -96,6 +96,10 @@ class Walker:
             self._known = {}
         return found
 
+    def parent(self, path: str) -> Result:
+        """The directory that contains a path, in which the user may look up names."""
+        return self._directories([path], 0)[posixpath.dirname(path)]
+
     def _call(self, paths: Mapping[str, tuple[Any, ...]], verb: int, flags: int, expiry_s: float) -> dict[str, Result]:
         directories = self._directories(list(paths), expiry_s)
         parents = {path: directories[posixpath.dirname(path)] for path in paths}
