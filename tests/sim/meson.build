@@ -310,6 +310,7 @@ test_sim_paths = executable('test_sim_paths', 'scenarios/delegation/test_paths.c
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_paths', test_sim_paths, env: {'SIM_RUNS': '3'}, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_paths_many', test_sim_paths, args: 'model', env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
+test('sim_paths_cache_many', test_sim_paths, args: 'model_with_path_cache', env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_waits', test_sim_waits, suite: ['sim', 'full', 'sanitized'], timeout: sim_plain ? 120 : 600)

@@ -37,7 +37,7 @@ dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', comm
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources,
   'core/zip_crc.c', 'export/hints.c', 'export/position.c',
-  'find/pipeline.c', 'names/whole.c',
+  'find/pipeline.c', 'mount/path_cache.c', 'names/whole.c',
   link_whole: dfs_cold,
   link_args: '-Wl,--version-script=' + dfs_versions.full_path(), link_depends: dfs_versions,
   c_args: warm_args,

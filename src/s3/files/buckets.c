@@ -66,6 +66,10 @@ pool_call(struct gateway *gw, int (*fn)(daos_handle_t poh, void *arg), void *arg
 static void
 bucket_close(struct bucket *b)
 {
+	if (b->path_cache != NULL) {
+		dfs_umount(b->path_cache);
+		daos_cont_close(b->path_cache_coh, NULL);
+	}
 	obj_releasep(&b->root);
 	if (b->dfs != NULL)
 		dfs_umount(b->dfs);
@@ -186,6 +190,34 @@ bucket_open(struct gateway *gw, const struct user *user, const char *name, unsig
 	return 0;
 }
 
+/* The cache takes a handle and a session from the management service, which a few requests are not
+ * worth. */
+dfs_t *
+bucket_path_cache(struct bucket *b)
+{
+	constexpr uint64_t LOOKUPS_MIN = 16;
+	char uuid[UUID_STR_LEN];
+	dfs_t *cache = b->path_cache;
+
+	if (cache != NULL || ++b->lookup_nr != LOOKUPS_MIN)
+		return cache;
+	uuid_unparse_lower(b->uuid, uuid);
+	if (daos_cont_open(b->poh, uuid, DAOS_COO_RO, &b->path_cache_coh, NULL, NULL) != 0)
+		return NULL;
+	if (dfs_path_cache_mount(b->poh, b->path_cache_coh, &cache) == 0)
+		b->path_cache = cache;
+	else
+		daos_cont_close(b->path_cache_coh, NULL);
+	return cache;
+}
+
+static bool
+bucket_is_evicted(const struct bucket *b)
+{
+	return dc_cont_evicted(b->coh) ||
+	       (b->path_cache != NULL && dc_cont_evicted(b->path_cache_coh));
+}
+
 static struct bucket **
 find_locked(struct buckets *all, const struct user *user, const char *name)
 {
@@ -221,7 +253,7 @@ bucket_share(struct buckets *all, const struct user *user, const char *name, str
 
 	pthread_mutex_lock(&all->lock);
 	at = find_locked(all, user, name);
-	if (*at != NULL && dc_cont_evicted((*at)->coh)) {
+	if (*at != NULL && bucket_is_evicted(*at)) {
 		evicted = unlist_locked(at);
 		at = find_locked(all, user, name);
 	}

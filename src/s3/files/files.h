@@ -8,6 +8,7 @@
 #include "client/dfs/core/space.h"
 #include "client/common/acl_eval.h"
 #include "client/dfs/attr/identity.h"
+#include "client/dfs/mount/path_cache.h"
 #include "client/dfs/names/cont_link.h"
 #include "client/dfs/core/reserved.h"
 #include "s3/gateway.h"
@@ -80,6 +81,10 @@ struct bucket {
 	daos_handle_t poh, coh;
 	dfs_t *dfs;
 	dfs_obj_t *root;
+	/* See bucket_path_cache(): */
+	_Atomic uint64_t lookup_nr;
+	daos_handle_t path_cache_coh;
+	dfs_t *_Atomic path_cache;
 	/* Under the lock of buckets.c: */
 	struct bucket *next;
 	uint32_t user_nr;
@@ -97,6 +102,8 @@ int pool_call(struct gateway *gw, int (*fn)(daos_handle_t poh, void *arg), void 
 int bucket_get(struct gateway *gw, const struct user *user, const char *name,
 	       struct bucket **ret_bucket);
 void bucket_putp(struct bucket **bucket);
+/* Count a request's lookup of a directory. Returns the cache for it, or NULL if there is none. */
+dfs_t *bucket_path_cache(struct bucket *b);
 /* Set an attribute of the container. The empty value removes it. */
 int bucket_attr_set(struct bucket *b, const char *name, const char *value);
 /* List the labels of the pool's containers, as sorted names. */
@@ -122,8 +129,8 @@ struct path {
 int dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
 /* Like dir_open(), but create the directory if it is missing. path_prune() may remove it again. */
 int dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
-/* Open the directory that holds a key, and with create make it if necessary. Call path_fini() in
- * any case. */
+/* Open the directory that holds a key, and with create make it if necessary. Only a request may
+ * call this. Call path_fini() in any case. */
 int path_open(struct bucket *b, const char *key, bool create, struct path *p);
 void path_fini(struct path *p);
 /* Remove the empty directories above the key for which dir_is_disposable() holds. */

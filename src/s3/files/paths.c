@@ -30,19 +30,40 @@ key_refusal(const char *key, bool *ret_too_long)
 	return NULL;
 }
 
+/* Release what a lookup has found, unless a walk may enter it. */
+static int
+dir_check(dfs_obj_t **dir, mode_t mode)
+{
+	const int rc =
+	    S_ISDIR(mode) ? dfs_cont_link_read(*dir, &(struct dfs_cont_link){0}) : ENOTDIR;
+
+	if (rc == ENODATA)
+		return 0;
+	obj_releasep(dir);
+	return rc == 0 ? LINKED : rc;
+}
+
 int
 dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir)
 {
 	mode_t mode;
 	int rc = dfs_lookup_rel(b->dfs, parent, name, O_PATH | O_NOFOLLOW, ret_dir, &mode, NULL);
 
-	if (rc != 0)
-		return rc;
-	rc = S_ISDIR(mode) ? dfs_cont_link_read(*ret_dir, &(struct dfs_cont_link){0}) : ENOTDIR;
-	if (rc == ENODATA)
-		return 0;
-	obj_releasep(ret_dir);
-	return rc == 0 ? LINKED : rc;
+	return rc != 0 ? rc : dir_check(ret_dir, mode);
+}
+
+/* dir_open() for the directories of a key, which the next requests are likely to need too. */
+static int
+key_dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir)
+{
+	dfs_t *cache = bucket_path_cache(b);
+	mode_t mode;
+	int rc;
+
+	if (cache == NULL)
+		return dir_open(b, parent, name, ret_dir);
+	rc = dfs_path_cache_lookup(cache, parent, name, ret_dir, &mode);
+	return rc != 0 ? rc : dir_check(ret_dir, mode);
 }
 
 int
@@ -53,7 +74,7 @@ dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_
 	int rc = EEXIST;
 
 	for (int i = 0; rc == EEXIST && i < MAKE_TRIES; i++) {
-		rc = dir_open(b, parent, name, ret_dir);
+		rc = key_dir_open(b, parent, name, ret_dir);
 		if (rc != ENOENT)
 			return rc;
 		rc = dfs_create_as(b->dfs, parent, name, &what, ret_dir, &st);
@@ -83,7 +104,7 @@ path_open(struct bucket *b, const char *key, bool create, struct path *p)
 		CLEANUP(obj_releasep)
 		dfs_obj_t *parent = steal_ptr(p->dir);
 
-		rc = (create ? dir_make : dir_open)(b, parent, p->name, &p->dir);
+		rc = (create ? dir_make : key_dir_open)(b, parent, p->name, &p->dir);
 	}
 	if (rc == 0 && p->is_dir) {
 		CLEANUP(obj_releasep)

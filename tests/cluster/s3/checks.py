@@ -132,6 +132,32 @@ def kept_directories():
         assert not (mnt / "kept").exists(), name
 
 
+def cached_directories(pid):
+    """The gateway has cached the directories of a key when a program changes them."""
+    key = "/home/deep/a/b/f"
+
+    def cache(data):
+        s3.put(key, data).ok()
+        for _ in range(20):
+            assert s3.get(key) == data
+
+    cache(b"first")
+    os.rename(mnt / "deep/a", mnt / "deep/old")
+    s3("GET", key).fails(404, "NoSuchKey")
+    cache(b"second")
+    assert (mnt / "deep/old/b/f").read_bytes() == b"first"
+    s3("DELETE", key).ok()
+    assert os.listdir(mnt / "deep") == ["old"]
+    cache(b"third")
+    os.kill(int(pid), signal.SIGSTOP)
+    try:
+        os.rename(mnt / "deep/a/b", mnt / "deep/a/old")
+        os.rename(mnt / "deep/old/b", mnt / "deep/a/b")
+    finally:
+        os.kill(int(pid), signal.SIGCONT)
+    assert s3.get(key) == b"first"
+
+
 def new_label():
     """Steady requests keep the container open while another one takes its label."""
     s3("PUT", "/current").ok()

@@ -6,7 +6,7 @@
 default_tests s3_objects
 full_tests s3_bad_input
 full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_new_label s3_options s3_slow_connections s3_quota s3_classes
-full_tests s3_undeleted s3_symlinks s3_symlink_search s3_evicted
+full_tests s3_undeleted s3_symlinks s3_symlink_search s3_cached_directories s3_evicted
 
 s3_objects() {
 	use_gateway
@@ -66,6 +66,13 @@ s3_symlink_search() { # a link needs the permission to search each directory on 
 	daos container delete-acl tank home --principal u:nobody@
 	dmg pool delete-acl tank --principal u:nobody@
 	rm -r "$top"
+}
+
+s3_cached_directories() {
+	use_gateway
+	start_gateway --threads 2
+	check cached_directories "$gateway"
+	rm -r "$MNT/deep"
 }
 
 s3_undeleted() {

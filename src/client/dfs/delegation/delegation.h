@@ -102,6 +102,10 @@ uint32_t delegs_sizes_ahead(struct dfs_inode *dir, const char *name, struct dire
 
 /* --- directories --- */
 
+/* As entry_read(), on a mount that has delegations and delays nothing. It asks for the delegation
+ * of a subdirectory's entry, and never for that of the whole directory. */
+int subdir_entry_read(struct slot s, struct dfs_entry *ret_e);
+
 struct listed_name {
 	uint64_t position; /* set by dfs_listing_sorted() */
 	struct dfs_entry e;

@@ -371,6 +371,21 @@ slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	return rc;
 }
 
+int
+subdir_entry_read(struct slot s, struct dfs_entry *ret_e)
+{
+	struct delegs *r = delegs_of(s);
+	struct probe probe;
+	int rc = lookup(r, s, nullptr, ret_e, &probe, &(bool){});
+
+	if (rc != DELEGS_MISS)
+		return rc;
+	rc = fetch(r, s, nullptr, ret_e, &probe);
+	if (rc == 0 && probe.change_nr == 0 && S_ISDIR(ret_e->mode))
+		deleg_obtain(s, WANT_PART);
+	return rc;
+}
+
 /* --- whole directories --- */
 
 /* With the lock: return the directory's record if the cache has all its entries, and otherwise

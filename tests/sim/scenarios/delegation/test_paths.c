@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/mount/path_cache.h"
 #include "host.h"
 
 enum { ENGINE_NR = 4, NODE_NR = 3, SUBDIR_NR = 3, ENTRY_NR = 7, SETTLED_S = 20, TICK_MS = 5 };
@@ -21,6 +22,8 @@ struct user {
 	struct host host;
 	struct site *site;
 	dfs_obj_t *top;
+	dfs_t *path_cache; /* or NULL */
+	daos_handle_t path_cache_coh;
 	struct call walking, changing;
 };
 
@@ -173,6 +176,10 @@ site_close(struct site *s)
 {
 	for (struct user *u = s->users; u < s->users + NODE_NR; u++) {
 		process_use(&u->host.process);
+		if (u->path_cache != NULL) {
+			OK(dfs_umount(u->path_cache));
+			SC_RC(daos_cont_close(u->path_cache_coh, NULL));
+		}
 		OK(dfs_release(u->top));
 		OK(dfs_umount(u->host.dfs));
 		host_close(&u->host);
@@ -183,14 +190,46 @@ site_close(struct site *s)
 
 /* --- the model --- */
 
+/* Walk to a subdirectory as the S3 gateway does. The inode comes from the cache alone. */
+static void
+cached_path_check(struct user *u, uint32_t i)
+{
+	const struct entry *e = &u->site->entries[i];
+	const uint32_t done = e->done;
+	dfs_obj_t *top, *subdir;
+	struct stat st;
+	mode_t mode;
+
+	OK(dfs_path_cache_lookup(u->path_cache, u->host.dfs->root, "top", &top, &mode));
+	OK(dfs_path_cache_lookup(u->path_cache, top, e->name, &subdir, &mode));
+	dfs_stat_known(subdir, &st);
+	SC_CHECK(S_ISDIR(mode) && st.st_uid >= done && st.st_uid <= e->begun);
+	OK(dfs_release(subdir));
+	OK(dfs_release(top));
+}
+
+static int
+path_cache_open(void *arg)
+{
+	struct user *u = arg;
+	const daos_handle_t poh = u->host.process.poh;
+
+	SC_RC(daos_cont_open(poh, "home", DAOS_COO_RO, &u->path_cache_coh, NULL, NULL));
+	return dfs_path_cache_mount(poh, u->path_cache_coh, &u->path_cache);
+}
+
 static int
 walk_at_random(void *arg)
 {
 	struct user *u = arg;
 
 	while (!u->site->stop) {
-		entry_check(u, pick(u->site, ENTRY_NR));
-		time_check(u);
+		if (u->path_cache != NULL) {
+			cached_path_check(u, pick(u->site, SUBDIR_NR));
+		} else {
+			entry_check(u, pick(u->site, ENTRY_NR));
+			time_check(u);
+		}
 		dc_sleep(pick(u->site, 80) * SC_MS + 1);
 	}
 	return 0;
@@ -238,16 +277,20 @@ fault_play(struct site *s)
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 300 * SC_SEC));
 }
 
-static void
-model(uint64_t seed)
+static bool
+walks(const struct user *u)
 {
-	struct site *s = site_open(seed, seed % 2 == 0 ? HOST_CACHES : HOST_ALL);
+	return u < &u->site->users[NODE_NR - 1] || u->path_cache != NULL;
+}
 
+static void
+model_run(struct site *s)
+{
 	for (struct user *u = s->users; u < s->users + NODE_NR; u++) {
 		u->walking = (struct call){.fn = walk_at_random, .arg = u};
 		u->changing = (struct call){.fn = change_at_random, .arg = u};
 		host_spawn(&u->host, &u->changing);
-		if (u < &s->users[NODE_NR - 1])
+		if (walks(u))
 			host_spawn(&u->host, &u->walking);
 	}
 	for (int i = 0; i < 3; i++) {
@@ -257,10 +300,26 @@ model(uint64_t seed)
 	s->stop = true;
 	for (struct user *u = s->users; u < s->users + NODE_NR; u++) {
 		OK(host_await(&u->host, &u->changing, 60));
-		if (u < &s->users[NODE_NR - 1])
+		if (walks(u))
 			OK(host_await(&u->host, &u->walking, 60));
 	}
 	site_close(s);
+}
+
+static void
+model(uint64_t seed)
+{
+	model_run(site_open(seed, seed % 2 == 0 ? HOST_CACHES : HOST_ALL));
+}
+
+static void
+model_with_path_cache(uint64_t seed)
+{
+	struct site *s = site_open(seed, seed % 2 == 0 ? HOST_CACHES : HOST_ALL);
+	struct user *last = &s->users[NODE_NR - 1];
+
+	OK(host_run(&last->host, path_cache_open, last));
+	model_run(s);
 }
 
 /* --- costs --- */
@@ -432,6 +491,49 @@ time_after_few_changes(uint64_t seed)
 	site_close(s);
 }
 
+static void
+last_requests_count(const struct sim_net_msg *msg, void *arg)
+{
+	struct site *s = arg;
+
+	s->request_nr +=
+	    msg->event == SIM_NET_SENT && msg->from_node == s->users[NODE_NR - 1].host.node->id;
+}
+
+static int
+walk_often_with_cache(void *arg)
+{
+	for (uint32_t i = 0; i < 1000; i++) {
+		cached_path_check(arg, i % SUBDIR_NR);
+		dc_sleep(2 * SC_MS);
+	}
+	return 0;
+}
+
+/* Changes of other names in the directory recall nothing. */
+static void
+path_cache_is_cheap(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_CACHES);
+	struct user *last = &s->users[NODE_NR - 1];
+	struct call changing = {.fn = change_files, .arg = s->users};
+
+	OK(host_run(&last->host, path_cache_open, last));
+	sim_net_on_message(s->sc.sn, last_requests_count, s);
+	s->names = true;
+	host_spawn(&s->users->host, &changing);
+	for (uint32_t i = 0; i < NODE_NR; i++) {
+		s->request_nr = 0;
+		OK(host_run(&last->host, walk_often_with_cache, last));
+		SC_CHECK(s->request_nr < 200);
+		OK(host_run(&s->users[i].host, subdirs_change, &s->users[i]));
+	}
+	s->stop = true;
+	OK(host_await(&s->users->host, &changing, 10));
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	site_close(s);
+}
+
 /* --- a change that outlasts its lease --- */
 
 static int
@@ -564,6 +666,8 @@ main(int argc, char **argv)
 						 {"overtaken", overtaken},
 						 {"host_stalls", host_stalls},
 						 {"model", model},
+						 {"model_with_path_cache", model_with_path_cache},
+						 {"path_cache_is_cheap", path_cache_is_cheap},
 						 {"time_after_few_changes", time_after_few_changes},
 						 {NULL, NULL}};
 
