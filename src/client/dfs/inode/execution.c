@@ -59,7 +59,7 @@ execution_announce(struct dfs_inode *inode)
 }
 
 /* Does the mount hold a read delegation that every writer of the file recalls? A brief delegation
- * is not recalled, so it does not count. */
+ * is not recalled, and that of a single entry only by the write itself, so neither counts. */
 static bool
 is_recalled_by_writers(dfs_obj_t *obj)
 {
@@ -67,7 +67,8 @@ is_recalled_by_writers(dfs_obj_t *obj)
 
 	return delegs_generation(obj->dfs, obj->oid, GENERATION_OPENS) != 0 ||
 	       ((inode_entry(obj->inode).flags & E_SMALL) != 0 &&
-		dfs_obj_trust(obj, false, &trust) && !deleg_is_home(trust.by[0]));
+		dfs_obj_trust(obj, false, &trust) && !deleg_is_home(trust.by[0]) &&
+		!deleg_is_part(trust.by[0]));
 }
 
 /* The execution is counted before the delegation is checked. A recall therefore either finds the

@@ -902,6 +902,42 @@ programs(uint64_t seed)
 }
 
 static int
+program_watch(void *arg)
+{
+	return watch_renew(arg, ((struct site *)arg)->idx) ? 0 : EAGAIN;
+}
+
+/* The job has a watch of the file, and no delegation of its directory. */
+static int
+watched_program_start(void *arg)
+{
+	struct site *s = arg;
+	struct file *f = &s->files[s->idx];
+	dfs_obj_t *watched = f->obj;
+	struct dfs_trust trust;
+
+	SC_CHECK(watch_renew(s, s->idx));
+	SC_CHECK(dfs_obj_trust(watched, false, &trust) && deleg_is_part(trust.by[0]));
+	OK(dfs_reopen(watched, DFS_REOPEN_EXECUTE, &f->obj));
+	return dfs_release(watched);
+}
+
+/* A small file whose neighbours change is cached under the delegation of its entry. */
+static void
+program_in_shared_directory(uint64_t seed)
+{
+	constexpr uint32_t PROGRAM = LINKED_NR + 1;
+	struct site *s = site_open(seed, 0);
+
+	OK(on(s, JOB, file_open, PROGRAM));
+	OK(on(s, JOB, program_watch, PROGRAM));
+	OK(on(s, OTHER, change, PROGRAM + 2));
+	OK(on(s, JOB, watched_program_start, PROGRAM));
+	writer_gets(s, PROGRAM, ETXTBSY);
+	site_close(s);
+}
+
+static int
 starts_count(void *arg)
 {
 	struct site *s = arg;
@@ -1105,6 +1141,7 @@ main(int argc, char **argv)
 	    {"storm", storm},
 	    {"idle_files_stay", idle_files_stay},
 	    {"programs", programs},
+	    {"program_in_shared_directory", program_in_shared_directory},
 	    {"cached_programs_start_alone", cached_programs_start_alone},
 	    {"programs_beside_faults", programs_beside_faults},
 	    {"many_nodes", many_nodes},
