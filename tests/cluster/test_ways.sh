@@ -7,7 +7,7 @@ full_tests interfaces_take_few_requests
 
 setup() { :; } # the benchmark starts its own system
 
-# A deep path has four directories, and a shallow one has one. A call with one path looks each of them up.
+# A deep path has four directories, and a shallow one has one. A call of fsspec with one path looks each of them up.
 interfaces_take_few_requests() {
 	[ -f "$root/build/quick/build.ninja" ] || skip "there is no build directory for the benchmark's programs"
 	"$root/tools/build.py" "$root/build/quick" bench/limits
@@ -19,9 +19,9 @@ interfaces_take_few_requests() {
 		limits = {"libdfs: create": (2, 4.6), "libdfs: read": (2, 3), "libdfs: rename": (3, 3), "libdfs: remove": (1, 3),
 		          "mount: create": (2.4, 4.6), "mount: read": (1.4, 3.2), "mount: rename": (2.5, 2.3), "mount: remove": (1.5, 2.3),
 		          "fsspec: create": (6, 5), "fsspec: read": (5, 5), "fsspec: append": (7, 13.3), "fsspec: list": (0, 1),
-		          "fsspec: rename": (8, 5), "fsspec: remove": (5, 5),
+		          "fsspec: rename": (7, 4), "fsspec: remove": (5, 5),
 		          "fsspec lists: create": (1.5, 3.5), "fsspec lists: read": (1.5, 4.5), "fsspec lists: remove": (1.5, 4.5),
-		          "s3: create": (5, 4), "s3: read": (5, 5), "s3: list": (1, 2), "s3: remove": (6, 4),
+		          "s3: create": (2.6, 4), "s3: read": (2, 5), "s3: list": (1, 2), "s3: remove": (3, 4),
 		          "mover: create": (3, 4), "mover: read": (2.5, 4.6)}
 		for name, counts in limits.items():
 		    for files, count in zip(("small deep", "medium shallow"), counts):

@@ -107,6 +107,9 @@ int dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_p
 /* The same with RENAME_NOREPLACE, for callers that have only the public headers. */
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		       const char *new_name);
+/* A rename that replaces nothing but a regular file, and otherwise returns EEXIST. */
+int dfs_move_over_file(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		       const char *new_name);
 /* Rename within a directory, or return ESTALE unless new_name has the inode number, size and mtime
  * of expected. */
 int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_name,

@@ -193,7 +193,7 @@ struct move {
 	unsigned int flags;
 	dfs_obj_t *to_dir;
 	const struct stat *expected; /* NULL, or the only file that may be replaced */
-	bool moved;
+	bool only_over_file, moved;
 	struct name_change change;
 	struct dropped replaced;
 	struct dfs_entry whiteout;   /* takes the old name, unless its mode is 0 */
@@ -367,7 +367,8 @@ move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 	rc = r.rc[1];
 	if (rc != 0 && m->flags == RENAME_EXCHANGE)
 		return rc;
-	if (rc == 0 && m->flags == RENAME_NOREPLACE)
+	if (rc == 0 &&
+	    (m->flags == RENAME_NOREPLACE || (m->only_over_file && !S_ISREG(to->old.mode))))
 		return EEXIST;
 	if (m->expected != NULL && (rc = rc == 0 ? check_expected(dfs, th, m) : ESTALE) != 0)
 		return rc;
@@ -441,7 +442,7 @@ name_promote(dfs_t *dfs, struct dfs_inode *dir, const char *name)
 static int
 rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	  const char *new_name, unsigned int flags, const struct stat *expected,
-	  struct dfs_entry ret_e[2])
+	  bool only_over_file, struct dfs_entry ret_e[2])
 {
 	bool whites_out = (flags & RENAME_WHITEOUT) != 0;
 	uint64_t time_ns;
@@ -477,6 +478,7 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	m->from = (struct mover){.dir = parent->inode, .name = name};
 	m->to = (struct mover){.dir = new_parent->inode, .name = new_name};
 	m->flags = flags;
+	m->only_over_file = only_over_file;
 	m->to_dir = new_parent;
 	m->expected = expected;
 	m->change =
@@ -504,7 +506,7 @@ int
 dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	   const char *new_name, unsigned int flags, struct dfs_entry ret_e[2])
 {
-	return rename_if(dfs, parent, name, new_parent, new_name, flags, NULL, ret_e);
+	return rename_if(dfs, parent, name, new_parent, new_name, flags, NULL, false, ret_e);
 }
 
 int
@@ -513,7 +515,7 @@ dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_nam
 {
 	struct dfs_entry e[2];
 
-	return rename_if(dfs, parent, name, parent, new_name, 0, expected, e);
+	return rename_if(dfs, parent, name, parent, new_name, 0, expected, false, e);
 }
 
 int
@@ -535,6 +537,15 @@ dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *n
 	struct dfs_entry e[2];
 
 	return dfs_rename(dfs, parent, name, new_parent, new_name, RENAME_NOREPLACE, e);
+}
+
+int
+dfs_move_over_file(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		   const char *new_name)
+{
+	struct dfs_entry e[2];
+
+	return rename_if(dfs, parent, name, new_parent, new_name, 0, NULL, true, e);
 }
 
 int

@@ -11,6 +11,8 @@
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		       const char *new_name);
+int dfs_move_over_file(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
+		       const char *new_name);
 int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_name,
 		const struct stat *expected);
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
@@ -319,16 +321,19 @@ file_move(PyObject *module, PyObject *args)
 {
 	const char *name, *new_name;
 	struct file *dir, *new_dir;
-	int exclusive = false, rc;
+	int exclusive = false, only_over_file = false, rc;
 
-	if (!PyArg_ParseTuple(args, "O&yO&y|p", as_file, &dir, &name, as_file, &new_dir, &new_name,
-			      &exclusive))
+	if (!PyArg_ParseTuple(args, "O&yO&y|pp", as_file, &dir, &name, as_file, &new_dir, &new_name,
+			      &exclusive, &only_over_file))
 		return NULL;
 	if (dir->dfs != new_dir->dfs)
 		return raise_errno(EXDEV);
 	if (exclusive)
 		WITHOUT_GIL(
 		    rc = dfs_move_exclusive(dir->dfs, dir->obj, name, new_dir->obj, new_name));
+	else if (only_over_file)
+		WITHOUT_GIL(
+		    rc = dfs_move_over_file(dir->dfs, dir->obj, name, new_dir->obj, new_name));
 	else
 		WITHOUT_GIL(rc = dfs_move(dir->dfs, dir->obj, name, new_dir->obj, new_name, NULL));
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);

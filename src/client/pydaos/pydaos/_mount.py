@@ -25,6 +25,8 @@ _CONNECT_HINTS = {
 # These errors are answers about a path. Any other may be what libdfs makes of an eviction.
 _ANSWERS = {errno.ENOENT, errno.EEXIST, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.EACCES, errno.ELOOP, errno.ENOSPC,
             errno.ETIMEDOUT}
+# After these errors of a rename, a move into a directory of the new name may still succeed.
+_REFUSALS = {errno.EEXIST, errno.EACCES, errno.EPERM, errno.EXDEV}
 
 
 class Stat(NamedTuple):
@@ -271,14 +273,15 @@ class Mount:
             self.lookup(path, O_PATH | os.O_NOFOLLOW)
             self.makedirs(new_parent)
             new_directory = self.open_dir(new_parent)
-        found = _native.call_each(((new_directory, os.fsencode(new_name)),), LOOK, O_PATH | os.O_NOFOLLOW)[0]
-        if only_over_file and not (stat.S_ISREG(found[1]) if isinstance(found, tuple) else found == errno.ENOENT):
-            return False
-        if isinstance(found, tuple) and stat.S_ISDIR(found[1]):
-            self.refuse_cont_link(new_path)
+        if not only_over_file:
+            found = _native.call_each(((new_directory, os.fsencode(new_name)),), LOOK, O_PATH | os.O_NOFOLLOW)[0]
+            if isinstance(found, tuple) and stat.S_ISDIR(found[1]):
+                self.refuse_cont_link(new_path)
         try:
-            _native.move(directory, name, new_directory, os.fsencode(new_name))
+            _native.move(directory, name, new_directory, os.fsencode(new_name), False, only_over_file)
         except OSError as error:
+            if only_over_file and error.errno in _REFUSALS:
+                return False
             named = self.error(error.errno, path)
             raise OSError(named.errno, named.strerror, named.filename, None, self.url(new_path)) from None
         return True
