@@ -3,6 +3,7 @@
  * and whether they give the redundancy that the container promises.
  */
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -125,25 +126,21 @@ static void
 class_strength(daos_oclass_id_t cid, uint32_t *ret_data, uint32_t *ret_failures)
 {
 	static const struct {
-		uint32_t redun;
 		uint8_t data, failures;
 	} known[] = {
-	    {OR_RP_2, 0, 1},     {OR_RP_3, 0, 2},   {OR_RP_4, 0, 3},   {OR_RP_5, 0, 4},
-	    {OR_RP_6, 0, 5},     {OR_RP_8, 0, 7},   {OR_RP_12, 0, 11}, {OR_RP_16, 0, 15},
-	    {OR_RP_24, 0, 23},   {OR_RP_32, 0, 31}, {OR_RP_48, 0, 47}, {OR_RP_64, 0, 63},
-	    {OR_RP_128, 0, 127}, {OR_RS_2P1, 2, 1}, {OR_RS_2P2, 2, 2}, {OR_RS_4P1, 4, 1},
-	    {OR_RS_4P2, 4, 2},   {OR_RS_8P1, 8, 1}, {OR_RS_8P2, 8, 2}, {OR_RS_16P1, 16, 1},
-	    {OR_RS_16P2, 16, 2}, {OR_RS_4P3, 4, 3}, {OR_RS_8P3, 8, 3}, {OR_RS_16P3, 16, 3},
+	    [OR_RP_2] = {0, 1},     [OR_RP_3] = {0, 2},     [OR_RP_4] = {0, 3},
+	    [OR_RP_5] = {0, 4},     [OR_RP_6] = {0, 5},     [OR_RP_8] = {0, 7},
+	    [OR_RP_12] = {0, 11},   [OR_RP_16] = {0, 15},   [OR_RP_24] = {0, 23},
+	    [OR_RP_32] = {0, 31},   [OR_RP_48] = {0, 47},   [OR_RP_64] = {0, 63},
+	    [OR_RP_128] = {0, 127}, [OR_RS_2P1] = {2, 1},   [OR_RS_2P2] = {2, 2},
+	    [OR_RS_4P1] = {4, 1},   [OR_RS_4P2] = {4, 2},   [OR_RS_8P1] = {8, 1},
+	    [OR_RS_8P2] = {8, 2},   [OR_RS_16P1] = {16, 1}, [OR_RS_16P2] = {16, 2},
+	    [OR_RS_4P3] = {4, 3},   [OR_RS_8P3] = {8, 3},   [OR_RS_16P3] = {16, 3},
 	};
-	size_t i;
+	const uint32_t redun = cid >> OC_REDUN_SHIFT;
 
-	*ret_data = *ret_failures = 0;
-	for (i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-		if (known[i].redun == cid >> OC_REDUN_SHIFT) {
-			*ret_data = known[i].data;
-			*ret_failures = known[i].failures;
-		}
-	}
+	*ret_data = redun < countof(known) ? known[redun].data : 0;
+	*ret_failures = redun < countof(known) ? known[redun].failures : 0;
 }
 
 uint32_t

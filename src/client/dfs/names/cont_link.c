@@ -88,12 +88,14 @@ cont_link_read(struct dfs_inode *dir, struct dfs_cont_link *ret_link)
 {
 	_Atomic uint64_t *plain = dir->dfs->plain_dirs;
 	struct dfs_entry e = inode_entry(dir);
-	uint64_t tag = version_tag(&e);
+	uint64_t tag;
 	int rc;
 
 	*ret_link = (struct dfs_cont_link){0};
-	if (!S_ISDIR(e.mode) || (e.flags & E_XATTRS) == 0 || same_oid(e.oid, dir->dfs->root_oid) ||
-	    plain[tag % DFS_NAME_SLOTS] == tag)
+	if (!S_ISDIR(e.mode) || (e.flags & E_XATTRS) == 0 || same_oid(e.oid, dir->dfs->root_oid))
+		return ENODATA;
+	tag = version_tag(&e);
+	if (plain[tag % DFS_NAME_SLOTS] == tag)
 		return ENODATA;
 	rc = attr_read(dir, &e, ret_link);
 	if (rc == 0)
