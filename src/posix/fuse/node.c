@@ -1,6 +1,7 @@
 /* Nodes: found by object id or by name, counted by the kernel's lookups and by open handles. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/hash.h"
@@ -362,8 +363,9 @@ node_named(struct node *n, const struct node *dir, const char *name)
 
 	node_lock(n);
 	n->unlinked |= dir == NULL;
-	n->named_ns = dfuse_now_ns();
 	if (dir != NULL) {
+		n->named_ns = dfuse_now_ns();
+		n->name_until_ns = MAX(n->name_until_ns, n->named_ns);
 		n->name_slot = name_slot(name);
 		n->name_lost = false;
 		n->cleared_name = 0;
@@ -378,6 +380,19 @@ node_named(struct node *n, const struct node *dir, const char *name)
 		name_set_locked(n, hash);
 		node_save_locked(n);
 	}
+	node_unlock(n);
+}
+
+/* That time counts from when the asking thread next runs, which kernel_cache.c takes to be within a
+ * second. */
+void
+node_name_kept(struct node *n, double seconds)
+{
+	const uint64_t until_ns =
+	    dfuse_now_ns() + (uint64_t)((MIN(seconds, INT32_MAX) + 1) * SECOND_NS);
+
+	node_lock(n);
+	n->name_until_ns = MAX(n->name_until_ns, until_ns);
 	node_unlock(n);
 }
 
@@ -447,6 +462,7 @@ node_resume(struct volume *vol, struct saved_node *s)
 		n->refs += s->lookup_nr - 1;
 	}
 	node_unlock(n);
+	node_name_kept(n, 1); /* by the predecessor's answers */
 	return n->saved == s ? 0 : EEXIST;
 }
 

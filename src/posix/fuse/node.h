@@ -57,8 +57,9 @@ struct node {
 	bool has_mappable; /* some were loaded while a program could map them for writing */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
-	_Atomic uint64_t named_ns; /* when the kernel was last given a name for it */
-	uint64_t direct_ns;        /* when a library last stopped writing it */
+	_Atomic uint64_t named_ns;      /* when the kernel was last given a name for it */
+	_Atomic uint64_t name_until_ns; /* after that, it asks before it uses any of its names */
+	uint64_t direct_ns;             /* when a library last stopped writing it */
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
 			uint64_t version, data_ns;
@@ -83,6 +84,7 @@ struct node {
 			uint64_t made_ns;
 			uint64_t batch_ns; /* when a name last got the time of a batch, or 0 */
 			_Atomic fuse_ino_t lost_from; /* with name_lost: the former parent */
+			_Atomic uint64_t locked_ns; /* a rename in it has got its lock since then */
 		};
 	};
 };
@@ -143,6 +145,8 @@ void node_ref(struct node *n);
 void node_forget(struct node *n, uint64_t nr);
 /* The kernel now knows n by this name; with dir NULL, by none. */
 void node_named(struct node *n, const struct node *dir, const char *name);
+/* The kernel may use a name of n for so many seconds without asking. */
+void node_name_kept(struct node *n, double seconds);
 /* The kernel no longer has this name. Returns whether it had. */
 bool node_name_drop(const struct node *dir, const char *name);
 /* The path within the container by which the kernel knows name in dir. False if that is unknown. */

@@ -9,7 +9,7 @@ full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_changes_nothing
-full_tests protected_links_are_renamed mkdir_meets_moved_directory
+full_tests protected_links_are_renamed mkdir_meets_moved_directory opens_outlast_renames
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
 
@@ -158,6 +158,20 @@ mkdir_meets_moved_directory() { # during any rename on the mount, the kernel can
 		        os.close(fd)
 	END
 	unmount "$work/mover"
+}
+
+opens_outlast_renames() {
+	local setting status=0
+	start-dfuse.sh -m "$work/traced" --pool tank --cont home
+	python3 "$helpers/mount/programs/repeated_opens.py" traced "$mnt" || status=$?
+	unmount "$work/traced"
+	[ $status != 77 ] || skip "fanotify cannot stop an open on this machine"
+	for setting in untraced hidden; do
+		"mount_$setting" "$setting"
+		python3 "$helpers/mount/programs/repeated_opens.py" "$setting" "$mnt" || status=$?
+		mount_end "$setting"
+	done
+	[ $status = 0 ]
 }
 
 mount_end() {

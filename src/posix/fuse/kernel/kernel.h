@@ -49,8 +49,9 @@ struct path_status {
 
 /* Get what the kernel has cached, or with asks what it has after a request for attributes. */
 bool kernel_stat(const char *path, bool asks, struct path_status *ret_status);
-/* Walk a path up to its last name. Returns 0 or an errno value. */
-int kernel_look_up(const char *path);
+/* Walk a path up to its last name, and with asks send a request for that one's attributes. Returns
+ * 0 or an errno value. */
+int kernel_look_up(const char *path, bool asks);
 /* Take and release the lock of the inode. dfuse gets a request under that lock. */
 void kernel_pass_lock(const char *path);
 /* Returns a descriptor for reading, or -1. */

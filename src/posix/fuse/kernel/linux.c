@@ -83,11 +83,13 @@ kernel_stat(const char *path, bool asks, struct path_status *ret_status)
 }
 
 int
-kernel_look_up(const char *path)
+kernel_look_up(const char *path, bool asks)
 {
-	const int flags = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
+	const int flags = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT |
+			  (asks ? AT_STATX_FORCE_SYNC : AT_STATX_DONT_SYNC);
 
-	return statx(AT_FDCWD, path, flags, 0, &(struct statx){}) == 0 ? 0 : errno;
+	return statx(AT_FDCWD, path, flags, asks ? STATX_MODE : 0, &(struct statx){}) == 0 ? 0
+											   : errno;
 }
 
 /* The kernel takes the lock before it finds that no file can have this attribute. */

@@ -6,10 +6,14 @@
  * ESTALE would reach the program. The name therefore counts as "contested" for CONTESTED_S seconds.
  * Every lookup of a contested name keeps the file open, so that it outlives a removal.
  *
+ * The file that has replaced the removed one may need a second id, which also ends in ESTALE. A
+ * thread of dfuse therefore looks the name up before the answer, and gets that id instead.
+ *
  * dfuse remembers only a hash of the name, its "slot". This therefore applies to all callers, to
  * that name in every directory, and to other names with the same slot.
  */
 #include "posix/fuse/names/gone.h"
+#include "posix/fuse/names/moved.h"
 #include "posix/fuse/node.h"
 #include "posix/fuse/serve/serve.h"
 
@@ -49,7 +53,11 @@ gone_error(struct node *n, int otherwise)
 	else
 		repeats = S_ISREG(n->mode) && n->opened == NULL;
 	node_unlock(n);
-	return repeats || otherwise == ESTALE ? name_contest(vol->d, n->name_slot) : otherwise;
+	if (!repeats && otherwise != ESTALE)
+		return otherwise;
+	if (!S_ISDIR(n->mode))
+		replacement_look_up(n);
+	return name_contest(vol->d, n->name_slot);
 }
 
 /* Wait until the kernel forgets the node, which it does for a removed file once no system call uses

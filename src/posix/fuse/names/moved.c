@@ -138,7 +138,7 @@ caller_creates(struct dfuse *d, const char *name)
 static void
 look_up(const char *path, uint64_t until_ns)
 {
-	while (kernel_look_up(path) == ESTALE && dfuse_now_ns() < until_ns)
+	while (kernel_look_up(path, false) == ESTALE && dfuse_now_ns() < until_ns)
 		thread_sleep_ms(1);
 }
 
@@ -179,6 +179,37 @@ mount_path(struct node *dir, const char *name, char path[PATH_MAX])
 		     above && home->pool[0] == '\0' ? vol->pool : "", above ? vol->cont : "",
 		     inner) >= PATH_MAX)
 		path[0] = '\0';
+}
+
+static void
+replacement_look_up_run(const struct dfuse *d, void *path)
+{
+	(void)kernel_look_up(path, true);
+}
+
+/* A request for a link may hold the lock that the lookup needs, so that one does not wait. */
+void
+replacement_look_up(struct node *n)
+{
+	const uint64_t until_ns = request_opcode() == FUSE_LINK ? 0 : dfuse_now_ns() + SECOND_NS;
+	struct dfuse *d = n->vol->d;
+	char name[DFS_MAX_NAME + 1];
+	struct node *dir;
+	char *path;
+
+	if (d->leaving != LEAVING_NOT || request_is_own() || n->vol->dfs->epoch != 0)
+		return;
+	dir = node_by_id(d, node_parent_id(n, name));
+	if (dir == NULL)
+		return;
+	path = malloc(PATH_MAX);
+	if (path != NULL)
+		mount_path(dir, name, path);
+	node_forget(dir, 1);
+	if (path != NULL && path[0] != '\0')
+		call_in_thread(&d->inode_lock_threads, replacement_look_up_run, path,
+			       strlen(path) + 1, until_ns);
+	free(path);
 }
 
 static struct walk *

@@ -8,6 +8,9 @@
 void moved_check(struct node *n, struct node *dir, const char *name);
 /* Call before a request by which the kernel walks a path. */
 void moved_await(struct dfuse *d);
+/* Have a thread of dfuse look up the name that the removed file n had, and wait briefly for that.
+ */
+void replacement_look_up(struct node *n);
 /* While this holds, the kernel must not keep the attributes of dir. */
 bool moved_is_arriving(const struct node *dir);
 /* May the kernel have the directory n under another parent than dir? */

@@ -6,6 +6,9 @@
  * that for another file, and sends the rename. Any request for the second id gets ESTALE, and the
  * kernel repeats its call. Such a request also proves that a lookup has had the lock of the new
  * name's directory, which a rename holds from its first lookup on. The file gets its own id again.
+ * So does any other file that arrives in that directory, unless the kernel may have used one of its
+ * names since then. The name also counts as contested (gone.c), because the kernel repeats a call
+ * only once.
  *
  * A descriptor with O_PATH or a file handle would keep the second id. A caller that is known not to
  * rename to that name is therefore spared it. An unknown one gets ESTALE for a directory at once.
@@ -23,6 +26,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "posix/fuse/names/gone.h"
 #include "posix/fuse/names/moved.h"
 #include "posix/fuse/ops/ops.h"
 
@@ -32,8 +36,9 @@ enum { SLOT_NR = 4096 };
 
 /* A slot that is used again, or a takeover, only costs a further ESTALE. */
 static struct slot_of_id {
-	_Atomic fuse_ino_t second, first;
-	_Atomic uint64_t name_hash, named_ns;
+	_Atomic fuse_ino_t second, first, dir;
+	_Atomic uint64_t name_hash, named_ns, given_ns;
+	_Atomic uint16_t name_slot;
 } slots[SLOT_NR];
 static _Atomic uint32_t second_nr;
 
@@ -49,6 +54,21 @@ name_note_lost(const struct node *dir, const char *name)
 		node_named(n, NULL, NULL);
 		node_forget(n, 1);
 	}
+}
+
+/* A concurrent call may store an earlier time, which only costs a second id. */
+void
+second_id_note_lock(struct node *dir, uint64_t ns)
+{
+	if (S_ISDIR(dir->mode) && ns > dir->locked_ns)
+		dir->locked_ns = ns;
+}
+
+/* May a rename that has the lock of dir have found its source to be n? */
+static bool
+may_be_source(const struct node *n, const struct node *dir)
+{
+	return S_ISDIR(n->mode) || n->name_until_ns >= dir->locked_ns;
 }
 
 /* The kernel itself refuses to move a directory to another parent during a rename (moved.c). */
@@ -94,7 +114,7 @@ keeps_last_name(struct node *n)
 }
 
 static void
-reply_second(fuse_req_t req, struct node *n, uint64_t hash)
+reply_second(fuse_req_t req, const struct node *dir, const char *name, struct node *n)
 {
 	const uint32_t nr = second_nr++ % UINT32_MAX;
 	struct fuse_entry_param e = {.ino = SECOND_ID_BITS | nr};
@@ -102,8 +122,11 @@ reply_second(fuse_req_t req, struct node *n, uint64_t hash)
 
 	slot->second = 0;
 	slot->first = node_id(n);
-	slot->name_hash = hash;
+	slot->dir = node_id(dir);
+	slot->name_hash = name_hash(dir, name);
+	slot->name_slot = name_slot(name);
 	slot->named_ns = n->named_ns;
+	slot->given_ns = dfuse_now_ns();
 	slot->second = e.ino;
 	node_stat_known(n, &e.attr);
 	fuse_reply_entry(req, &e);
@@ -167,10 +190,10 @@ second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node
 	if (n->vol != dir->vol || n->vol->dfs->epoch != 0)
 		return false;
 	if (is_target(dir, name, n) || is_in_the_way(dir, name, n)) {
-		reply_second(req, n, hash);
+		reply_second(req, dir, name, n);
 		return true;
 	}
-	if (!has_new_name(n, dir, hash))
+	if (!has_new_name(n, dir, hash) || !may_be_source(n, dir))
 		return false;
 	/* The kernel checks an entry that it has without a lock, and then asks again. */
 	replaced = node_by_name(dir, name);
@@ -182,7 +205,7 @@ second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node
 		return false;
 	name_note_lost(dir, name);
 	if (renames > 0 || !S_ISDIR(n->mode)) {
-		reply_second(req, n, hash);
+		reply_second(req, dir, name, n);
 		return true;
 	}
 	if (replaced == NULL)
@@ -198,18 +221,35 @@ placeholder_lookup(fuse_req_t req)
 	    req, &(struct fuse_entry_param){.ino = PLACEHOLDER_ID, .attr.st_mode = S_IFREG});
 }
 
-/* Return the node with a reference, or NULL. */
+/* Record what a request for this id proves. Returns the node with a reference, or NULL. */
 static struct node *
 first_get(struct dfuse *d, fuse_ino_t id)
 {
 	struct slot_of_id *slot = &slots[(uint32_t)id % SLOT_NR];
-	const fuse_ino_t first = slot->first;
-	const uint64_t hash = slot->name_hash, named_ns = slot->named_ns;
-	struct node *n = slot->second == id ? node_by_id(d, first) : NULL;
+	const fuse_ino_t first = slot->first, dir_id = slot->dir;
+	const uint64_t hash = slot->name_hash, named_ns = slot->named_ns, given_ns = slot->given_ns;
+	struct node *n, *dir;
 
+	if (slot->second != id)
+		return NULL;
+	dir = node_by_id(d, dir_id);
+	if (dir != NULL) {
+		second_id_note_lock(dir, given_ns);
+		node_forget(dir, 1);
+	}
+	n = node_by_id(d, first);
 	if (n != NULL && n->named_ns == named_ns) /* or else a later rename may be under way */
 		n->cleared_name = hash;
 	return n;
+}
+
+/* The repeated call must not find its file gone. */
+static int
+second_id_error(struct dfuse *d, fuse_ino_t id)
+{
+	const struct slot_of_id *slot = &slots[(uint32_t)id % SLOT_NR];
+
+	return slot->second == id ? name_contest(d, slot->name_slot) : ESTALE;
 }
 
 int
@@ -226,7 +266,7 @@ second_id_admit(struct dfuse *d, const struct fuse_in_header *in, bool *ret_is_s
 	n = first_get(d, id);
 	if (n != NULL)
 		node_forget(n, 1);
-	return ESTALE;
+	return second_id_error(d, id);
 }
 
 /* The kernel repeats a call only once, and an open asks for the attributes first. It opens a pipe
@@ -244,7 +284,7 @@ second_id_getattr(fuse_req_t req, fuse_ino_t id)
 		node_stat_known(n, &st);
 		fuse_reply_attr(req, &st, 0);
 	} else {
-		fuse_reply_err(req, ESTALE);
+		fuse_reply_err(req, second_id_error(dfuse_of(req), id));
 	}
 	if (n != NULL)
 		node_forget(n, 1);

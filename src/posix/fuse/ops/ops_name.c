@@ -43,6 +43,8 @@ entry_fill_via(struct node *dir, const char *name, daos_obj_id_t oid, struct nod
 	}
 	node_named(n, dir, name);
 	e->entry_timeout = bypass_keep(dir, name, e->entry_timeout, asked_ns);
+	if (e->entry_timeout > 0)
+		node_name_kept(n, e->entry_timeout);
 }
 
 static daos_obj_id_t
@@ -484,8 +486,10 @@ create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
 	if (rc != 0)
 		return rc;
 	rc = existing_permits(req, name, *ret_obj, flags);
-	if (rc == ESTALE)
+	if (rc == ESTALE) {
 		name_contest(dir->vol->d, name_slot(name));
+		second_id_note_lock(dir, request_began_ns());
+	}
 	if (rc == 0 && ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0))
 		rc = obj_has_flag(*ret_obj, protection_against(flags))
 			 ? EPERM

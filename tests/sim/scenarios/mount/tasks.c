@@ -506,7 +506,7 @@ kernel_stat(const char *path, bool asks, struct path_status *ret_status)
 }
 
 int
-kernel_look_up(const char *path)
+kernel_look_up(const char *path, bool asks)
 {
 	return ENOENT; /* the model has no directory to move */
 }
