@@ -15,7 +15,10 @@ enum deleg_note_flags {
 	NOTE_UNOPENED = 1 << 1,
 	/* A commit that removes a name: its updates may use the room that is kept for removals. */
 	NOTE_REMOVES = 1 << 2,
-	NOTE_RENAMES = 1 << 3,  /* the same, but only in the data tier */
+	NOTE_RENAMES = 1 << 3, /* the same, but only in the data tier */
+	/* The same bit in the update of a small file's data, from level 11 on: it recalls the read
+	 * delegations, but does not wait for them. The caller's next change of the entry does. */
+	NOTE_OVERTAKES = NOTE_RENAMES,
 	NOTE_OF_FILES = 1 << 4, /* none of its names is that of a directory */
 	/* A read of a directory or its header: -DER_BUSY unless the target has given the caller's
 	 * session a delegation of the directory, by this grant or a later one. */

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests later_write_wins
-full_tests later_store_wins
+full_tests later_store_wins write_beats_two_nodes
 full_tests many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
 full_tests stores_are_seen written_page_is_taken increments_are_atomic
 default_tests lmdb_sees_every_commit
@@ -25,6 +25,7 @@ write_wins_after_replacement() { stores; }
 later_write_wins() { stores; }
 moves_keep_the_time() { stores; }
 later_store_wins() { stores; }
+write_beats_two_nodes() { stores; }
 first_store_meets_no_timeout() { stores; }
 first_node_returns() { stores; }
 stores_are_seen() { stores; }

@@ -83,6 +83,36 @@ def stores_are_seen():
         take_turns([early, late], off, 30)
 
 
+def write_beats_two_nodes():
+    """Both have stored into a small file. They hold its directory, or only its entry after a neighbour has changed."""
+    took = []
+    paths[0].mkdir()
+    for nr, size in enumerate([100, 9000, 32768] * 4):
+        names = [path / f"{nr}" / "file" for path in paths]
+        names[0].parent.mkdir()
+        names[0].write_bytes(bytes(size))
+        fd = os.open(names[0], os.O_WRONLY)
+        mappings = [mapped(name) for name in names[1:]]
+        for node, mapping in enumerate(mappings, 1):
+            for off in range(0, size, mmap.PAGESIZE):
+                mapping[off + node] = node
+                mapping[off + 10 + node] = node
+        if nr % 2 == 1:
+            names[0].with_name("neighbour").touch()
+        began = time.monotonic()
+        os.pwrite(fd, b"\0\0\7", 0)
+        took.append(time.monotonic() - began)
+        for mapping in mappings:
+            mapping.flush()
+        expected = bytearray(size)
+        for node, off in itertools.product((1, 2), range(0, size, mmap.PAGESIZE)):
+            expected[off + node] = expected[off + 10 + node] = node
+        expected[:3] = b"\0\0\7"
+        assert names[0].read_bytes() == mappings[0][:] == mappings[1][:] == expected, (nr, mappings[0][:16], took)
+    print(took)
+    assert sorted(took)[len(took) // 2] < 2, took  # a lease lasts 3 s
+
+
 def moves_keep_the_time():
     """A small file moves to its array without a write: for a truncation beside a reader, and for a load after a recall."""
     def times():

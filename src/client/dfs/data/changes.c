@@ -13,10 +13,12 @@
 #include <daos/common.h>
 
 #include "client/array/merge.h"
+#include "client/cont/adopt.h"
 #include "client/dfs/core/series.h"
 #include "client/dfs/data/io.h"
 #include "client/dfs/delegation/host.h"
 #include "client/dfs/inode/opens.h"
+#include "proto/feature.h"
 
 enum { RUNS_FEW = 16, RUNS_MAX = 256, CONFLICTS_MAX = 1024 };
 
@@ -87,6 +89,25 @@ dfs_is_written_since(dfs_obj_t *obj, daos_off_t off, daos_epoch_t since)
 	return array_write(obj, &same, since) == EAGAIN && array_write(obj, &same, now) == 0;
 }
 
+bool
+dfs_may_overtake(const dfs_obj_t *obj)
+{
+	return dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_11);
+}
+
+static int
+unchanged_fn(struct edit *ed, void *arg)
+{
+	return 0;
+}
+
+/* An empty change waits for the delegations that the writebacks have recalled. */
+int
+dfs_overtaken_await(dfs_obj_t *obj)
+{
+	return inode_edit(obj->dfs, obj->inode, 0, unchanged_fn, NULL);
+}
+
 /* Find the next run of changed bytes from *at on, and move *at to its end. Returns its length. */
 static daos_size_t
 run_next(const struct changes *c, daos_size_t *at)
@@ -107,7 +128,8 @@ runs_write(dfs_obj_t *obj, const struct changes *c)
 	const struct dfs_parts inside = {.since = c->mark.epoch,
 					 .end = c->off + c->len,
 					 .is_small = c->mark.is_small,
-					 .is_writeback = true};
+					 .is_writeback = true,
+					 .overtakes = c->mark.overtakes};
 	daos_range_t ranges[RUNS_MAX];
 	d_iov_t iovs[RUNS_MAX];
 	int rc = 0;

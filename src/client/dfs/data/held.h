@@ -20,6 +20,7 @@ struct dfs_parts {
 	daos_off_t end;    /* the offset after their last byte that is not zero; 0: there is none */
 	bool is_small;     /* the file was small when that byte was stored, or last found */
 	bool is_writeback; /* no part: `end` is only a size that the file had */
+	bool overtakes;    /* of a writeback; see struct dfs_size_mark */
 };
 
 /* dfs_write() of a further part. EAGAIN: it has failed, because a truncation may have removed the

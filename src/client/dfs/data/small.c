@@ -220,16 +220,20 @@ recall_fn(struct edit *ed, void *arg)
 }
 
 /* Nodes store their dirty pages before they let a change of the data pass, and two of them wait for
- * each other then. A writeback needs no such order, so it recalls them with an empty change. */
+ * each other then, unless their writebacks overtake. A writeback needs no such order, so one that
+ * cannot overtake recalls them with an empty change. */
 int
 small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
 	    const d_sg_list_t *sgl, const struct dfs_parts *earlier)
 {
 	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl, .earlier = earlier};
-	int rc = earlier->is_writeback ? inode_edit(dfs, inode, 0, recall_fn, NULL) : 0;
+	const uint32_t flags = EDIT_BODY | (earlier->overtakes ? EDIT_OVERTAKES : 0);
+	int rc = 0;
 
+	if (earlier->is_writeback && !earlier->overtakes)
+		rc = inode_edit(dfs, inode, 0, recall_fn, NULL);
 	if (rc == 0)
-		rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
+		rc = inode_edit(dfs, inode, flags, write_fn, &w);
 	/* Perhaps only the directory's target is full, and the array has space. */
 	return rc == ENOSPC ? EDIT_ARRAY : rc;
 }

@@ -21,7 +21,7 @@ struct editor {
 	struct dfs_inode *inode;
 	uint8_t *body;
 	struct place place;
-	bool tracked;
+	bool tracked, overtakes;
 	bool entered; /* it has called write_begin() */
 };
 
@@ -106,12 +106,16 @@ store(struct editor *r, const struct dfs_entry *old)
 				.body = wants_body(r) ? r->body : NULL,
 				.began_ns = mono_ns(),
 				.own = true};
+	struct dc_note note = {.m = {.user = dfs_user(ed->dfs), .flags = NOTE_OVERTAKES}};
+	struct slot slot = ed->slot;
 	int rc;
 
 	entry_advance(&ed->e);
 	if (r->tracked)
 		dc_receipt_track(true);
-	rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
+	if (r->overtakes)
+		slot.note = &note;
+	rc = entry_replace(slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
 	if (r->tracked)
 		dc_receipt_track(false);
 	/* A file cannot be removed until its flag of chattr is cleared. In a full pool, clearing it
@@ -161,7 +165,8 @@ inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 {
 	struct editor r = {.ed = {.dfs = dfs, .fresh = (flags & EDIT_FRESH) != 0},
 			   .inode = inode,
-			   .tracked = (flags & EDIT_TRACKED) != 0};
+			   .tracked = (flags & EDIT_TRACKED) != 0,
+			   .overtakes = (flags & EDIT_OVERTAKES) != 0};
 	int rc = (flags & EDIT_AT_ONCE) == 0 ? file_recall(dfs, inode) : 0;
 
 	if (rc != 0)

@@ -137,9 +137,10 @@ struct edit {
 };
 enum edit_flags {
 	EDIT_BODY = 1 << 0,
-	EDIT_FRESH = 1 << 1,   /* do not try with the remembered inode first */
-	EDIT_AT_ONCE = 1 << 2, /* do not wait for delayed writes */
-	EDIT_TRACKED = 1 << 3, /* store it under dc_receipt_track() */
+	EDIT_FRESH = 1 << 1,     /* do not try with the remembered inode first */
+	EDIT_AT_ONCE = 1 << 2,   /* do not wait for delayed writes */
+	EDIT_TRACKED = 1 << 3,   /* store it under dc_receipt_track() */
+	EDIT_OVERTAKES = 1 << 4, /* store it with NOTE_OVERTAKES */
 };
 /* Results of an edit function besides 0 and errno values. */
 enum {

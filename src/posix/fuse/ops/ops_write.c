@@ -120,13 +120,14 @@ typedef int range_store_t(struct handle *h, const char *data, size_t size, size_
 /* A truncation after the cut refuses the update, and so does one that is still in progress. */
 static int
 cut_and_store(struct handle *h, const char *data, size_t size, off_t off, range_store_t *store,
-	      size_t *ret_len)
+	      bool overtakes, size_t *ret_len)
 {
 	enum { PAUSE_MAX_MS = 64 };
 
 	for (uint64_t ms = 0;; ms = MIN(2 * ms + 1, PAUSE_MAX_MS)) {
 		const struct dfs_size_mark mark = {.epoch = MAX(dc_epoch_seen(), 1),
-						   .is_small = obj_has_flag(h->obj, E_SMALL)};
+						   .is_small = obj_has_flag(h->obj, E_SMALL),
+						   .overtakes = overtakes};
 		int rc;
 
 		*ret_len = size;
@@ -140,17 +141,36 @@ cut_and_store(struct handle *h, const char *data, size_t size, off_t off, range_
 	}
 }
 
+/* Another node may keep a small file's entry until its own writebacks are stored. A writeback
+ * therefore waits for other nodes only when it is stored, and no longer holds up this node's
+ * release. */
 static int
-writeback_run(struct handle *h, const char *data, size_t size, off_t off)
+writeback_run(struct write_request *w)
 {
-	int rc = pages_admit(h->node, request_admission());
+	struct handle *h = w->handle;
+	struct node *n = h->node;
+	const bool overtakes =
+	    obj_has_flag(h->obj, E_SMALL) && dfs_may_overtake(h->obj) && !dfs_is_delaying(n->obj);
+	int rc = pages_admit(n, request_admission());
 
 	if (rc != 0)
 		return rc;
+	if (overtakes)
+		page_io_await_turn(n, &w->io);
 	do
-		rc = cut_and_store(h, data, size, off, writeback_store, &(size_t){0});
-	while (rc != 0 && pages_readmit(h->node, request_admission()));
-	told_note_seen(h->node, false);
+		rc = cut_and_store(h, w->data, w->size, w->off, writeback_store, overtakes,
+				   &(size_t){0});
+	while (rc != 0 && pages_readmit(n, request_admission()));
+	told_note_seen(n, false);
+	if (overtakes) {
+		int recall_rc;
+
+		page_io_note_overtaking(n, &w->io);
+		do
+			recall_rc = dfs_overtaken_await(h->obj);
+		while (rc == 0 && recall_rc != 0 && pages_readmit(n, request_admission()));
+		rc = rc ?: recall_rc;
+	}
 	return rc;
 }
 
@@ -166,7 +186,7 @@ serve_writeback(struct write_request *w)
 		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, node_id(n), true);
 	rc = io_begin(w, PAGE_IO_WRITEBACK, overwrite_check(h));
 	if (rc == 0)
-		rc = writeback_run(h, w->data, w->size, w->off);
+		rc = writeback_run(w);
 	rc = result_settle(w, rc);
 	if (rc != 0)
 		pages_failed(n, rc);
@@ -209,7 +229,7 @@ mapping_write(struct handle *h, char *data, size_t len, off_t off)
 	rc = page_io_begin(n, &pio);
 	bypass_page_io(n, false);
 	for (rc = rc ?: pages_admit(n, &a); rc == 0; rc = 0) {
-		rc = cut_and_store(h, data, pio.size, off, all_bytes_store, &len);
+		rc = cut_and_store(h, data, pio.size, off, all_bytes_store, false, &len);
 		if (rc == 0 || !pages_readmit(n, &a))
 			break;
 	}

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/dfs/data/changes.h"
 #include "client/dfs/mount/resume.h"
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/pages.h"
@@ -659,7 +660,7 @@ delegations_probe(struct node *n)
 
 /* Nothing tells which bytes of a small file the other node changes, so the earlier stores have to
  * reach the servers first. A write of this node that is under way may have recalled that node, and
- * be waiting for its stores in the same way. */
+ * be waiting for its stores in the same way. So may a writeback that cannot overtake. */
 static void
 entry_give_up(struct node *n)
 {
@@ -668,14 +669,14 @@ entry_give_up(struct node *n)
 	bool is_writing;
 
 	node_lock(n);
-	is_writing = has_page_io_locked(o, PAGE_IO_WRITEBACK) ||
+	is_writing = (has_page_io_locked(o, PAGE_IO_WRITEBACK) && !dfs_may_overtake(n->obj)) ||
 		     has_page_io_locked(o, PAGE_IO_DIRECT) || has_page_io_locked(o, PAGE_IO_CACHED);
 	m->giving_nr++;
 	node_unlock(n);
 	pages_discard(n);
 	node_lock(n);
 	if (!is_writing)
-		page_ios_await_locked(n, PAGE_IO_WRITEBACK);
+		writebacks_stored_await_locked(n);
 	m->giving_nr--;
 	node_unlock(n);
 	job_wake(&m->giving_nr);
@@ -694,7 +695,8 @@ ending_run(void *arg)
 	if (is_open && e.is_entry_changing && e.is_changing && e.until_ns == 0)
 		coherence_of(n->opened)->contended = true;
 	if (is_open && !watch_continue(n, e.until_ns)) {
-		if (e.is_entry_changing && (e.is_changing || e.until_ns != 0))
+		if (e.is_entry_changing &&
+		    (e.is_changing || e.until_ns != 0 || dfs_may_overtake(n->obj)))
 			entry_give_up(n);
 		else if (e.is_entry_changing || (e.is_changing && mapping_may_drop(n->opened)))
 			pages_discard(n);

@@ -284,8 +284,8 @@ has_page_io_locked(const struct opened *o, enum page_io_kind kind)
 	return false;
 }
 
-void
-page_ios_await_locked(struct node *n, enum page_io_kind kind)
+static void
+ios_await_locked(struct node *n, enum page_io_kind kind, bool until_stored)
 {
 	struct opened *o = n->opened;
 	bool any = true;
@@ -296,13 +296,60 @@ page_ios_await_locked(struct node *n, enum page_io_kind kind)
 		list_for_each (pos, page_ios(o)) {
 			struct page_io *t = list_entry(pos, struct page_io, link);
 
-			if (t->kind == kind)
+			if (t->kind == kind && !(until_stored && t->has_overtaken))
 				any |= t->awaited |= first;
 		}
 		node_unlock(n);
 		any = any && job_await(page_ios(o)) == 0;
 		node_lock(n);
 	}
+}
+
+void
+page_ios_await_locked(struct node *n, enum page_io_kind kind)
+{
+	ios_await_locked(n, kind, false);
+}
+
+void
+writebacks_stored_await_locked(struct node *n)
+{
+	ios_await_locked(n, PAGE_IO_WRITEBACK, true);
+}
+
+static bool
+has_earlier_writeback_locked(const struct opened *o, const struct page_io *pio)
+{
+	for (struct list *pos = page_ios(o)->next; pos != &pio->link; pos = pos->next) {
+		const struct page_io *t = list_entry(pos, struct page_io, link);
+
+		if (t->kind == PAGE_IO_WRITEBACK && !t->has_overtaken)
+			return true;
+	}
+	return false;
+}
+
+void
+page_io_await_turn(struct node *n, const struct page_io *writeback)
+{
+	int rc = 0;
+
+	node_lock(n);
+	while (rc == 0 && has_earlier_writeback_locked(n->opened, writeback)) {
+		node_unlock(n);
+		rc = job_await(page_ios(n->opened));
+		node_lock(n);
+	}
+	node_unlock(n);
+}
+
+void
+page_io_note_overtaking(struct node *n, struct page_io *writeback)
+{
+	node_lock(n);
+	writeback->has_overtaken = true;
+	node_unlock(n);
+	job_wake(page_ios(n->opened));
 }
 
 /* A write through the cache may hold the lock of a page, so it cannot wait for pages to go. */

@@ -40,6 +40,7 @@ struct page_io {
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
 	_Atomic bool waits;   /* for something that may wait for another node (told.c) */
 	bool tells;           /* only for a write: it is stored, and waits for other nodes */
+	bool has_overtaken;   /* the same for the writeback of a small file */
 	uint64_t stored_ns;   /* only for a write: since when it has had to tell them; or 0 */
 	bool is_reloaded;     /* only for a write through the cache: its pages may lack it */
 	bool starved;         /* direct writes wait for it (lower.c) */
@@ -75,6 +76,12 @@ int page_io_zero_end(struct node *n, struct page_io *pio, int rc);
 void page_io_answered(struct node *n, struct page_io *pio);
 /* Wait, with the lock released, for the requests of one kind that are under way. */
 void page_ios_await_locked(struct node *n, enum page_io_kind kind);
+/* The same, but only until the writebacks are stored. */
+void writebacks_stored_await_locked(struct node *n);
+/* Wait until the earlier writebacks of a small file are stored. They would all conflict. */
+void page_io_await_turn(struct node *n, const struct page_io *writeback);
+/* Record that a small file's writeback is stored, and waits only for other nodes. */
+void page_io_note_overtaking(struct node *n, struct page_io *writeback);
 bool has_page_io_locked(const struct opened *o, enum page_io_kind kind);
 
 #endif

@@ -108,6 +108,7 @@ struct access {
 	daos_obj_id_t oid;
 	const daos_key_t *dkey; /* NULL: it may change any */
 	bool change, of_names, of_data;
+	bool overtakes; /* NOTE_OVERTAKES */
 };
 
 /* The holder's delayed changes may still come, until it is fenced. */
@@ -232,6 +233,7 @@ attempt(const struct access *a)
 {
 	bool relies = a->head->relies && a->change && !deleg_is_super(a->oid);
 	struct deleg *own, *other;
+	bool has_parts;
 	struct record *r;
 	uint64_t unknown, awaited = relies ? 0 : a->change ? SESSION_KINDS : SESSION_MAY_DELAY;
 	int rc = delegs_unknown(a->svc, a->cont, awaited, &unknown);
@@ -249,11 +251,12 @@ attempt(const struct access *a)
 	if ((unknown & awaited) != 0)
 		return -DER_BUSY;
 	other = r != NULL ? conflicts_recall(a, r) : NULL;
-	if (other != NULL && other->write)
+	if (other != NULL && other->write) {
 		writer_fence(a->svc, a->cont, other);
-	else if (r != NULL && r->divided && a->change && parts_recall(a, r))
 		return -DER_BUSY;
-	return other != NULL ? -DER_BUSY : 0;
+	}
+	has_parts = r != NULL && r->divided && a->change && parts_recall(a, r);
+	return (other != NULL || has_parts) && !a->overtakes ? -DER_BUSY : 0;
 }
 
 struct delegs_pass *
@@ -344,6 +347,14 @@ may_wait(uint32_t opc)
 {
 	return opc != OPC_DTX_UPDATE && opc != OPC_DTX_PUNCH && opc != OPC_TX_PREPARE &&
 	       opc != OPC_TX_COMMIT;
+}
+
+static bool
+overtakes(const struct rpc_in *in, const struct obj_head *head)
+{
+	return (in->opc == OPC_OBJ_UPDATE || in->opc == OPC_DTX_UPDATE) &&
+	       (head->note.flags & ~NOTE_TELLS) == NOTE_OVERTAKES && head->note.time_ns == 0 &&
+	       ((const struct obj_frame *)in->priv)->has_body;
 }
 
 /* An update without a note changes an inode, the data of a small file or its locks. */
@@ -444,14 +455,16 @@ int co_fn
 obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		 const struct obj_head *head, daos_obj_id_t oid, bool change)
 {
+	const bool is_writeback = change && overtakes(in, head);
 	const struct access a = {.svc = svc,
 				 .cont = cont,
 				 .head = head,
 				 .oid = oid,
 				 .dkey = ((const struct obj_frame *)in->priv)->dkey,
 				 .change = change,
-				 .of_names = may_change_names(in->opc, head),
-				 .of_data = change && may_change_data(in, head)};
+				 .of_names = may_change_names(in->opc, head) && !is_writeback,
+				 .of_data = change && may_change_data(in, head) && !is_writeback,
+				 .overtakes = is_writeback};
 	const bool of_locks = ((const struct obj_frame *)in->priv)->of_locks;
 	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS_NS;
 	bool waited = false;
@@ -487,7 +500,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 		r->turn_of = head->holder;
 	if (!change)
 		return 0;
-	INVARIANT(r == NULL || !change_is_excluded(&a, r));
+	INVARIANT(r == NULL || a.overtakes || !change_is_excluded(&a, r));
 	/* Another change has overtaken it, so it must come back with a later time. */
 	if (waited && head->note.time_ns != 0 &&
 	    head->note.time_ns < record_time(r, xs_now_ns(svc->xs)))

@@ -29,7 +29,8 @@ struct other_call {
 		TELLS,
 		STORES,
 		LIMITS,
-		HANDS_OUT
+		HANDS_OUT,
+		CHANGES_MODE
 	} kind;
 	daos_off_t off;
 	d_iov_t iov;
@@ -44,6 +45,7 @@ static struct site {
 	dfs_obj_t *file, *peer_file;
 	struct dfs_watch peer_watch;
 	bool peer_stalls;
+	struct other_call peer_store; /* of peer_store(); it has no bytes once it is written */
 	uint64_t peer_heard_end;
 	struct other_call *mail;
 	void (*order)(struct sc *sc); /* of site_call() */
@@ -135,6 +137,10 @@ call_run(void *arg)
 	case HANDS_OUT:
 		OK(dfs_get_file_oh(file, &(daos_handle_t){}));
 		break;
+	case CHANGES_MODE:
+		OK(dfs_osetattr(dfs, file, &(struct stat){.st_mode = S_IFREG | 0664},
+				DFS_SET_ATTR_MODE));
+		break;
 	case TAKES:
 		OK(dfs_obj_take(file, (struct deleg_range){c->off, c->off + PAGE_BYTES}, false,
 				&take));
@@ -198,6 +204,12 @@ other_take(uint32_t idx)
 }
 
 void
+other_chmod(void)
+{
+	other_call(&(struct other_call){CHANGES_MODE});
+}
+
+void
 other_exhaust_quota(void)
 {
 	other_call(&(struct other_call){LIMITS});
@@ -232,6 +244,14 @@ peer_make_exclusive(uint32_t idx)
 	    STORES, (daos_off_t)idx * PAGE_BYTES, {.iov_len = PAGE_BYTES}, .is_peers = true});
 }
 
+void
+peer_store(off_t off, const void *data, size_t len)
+{
+	peer_map();
+	site.peer_store =
+	    (struct other_call){WRITES, off, {(void *)data, len, len}, .is_peers = true};
+}
+
 uint64_t
 peer_heard_end(void)
 {
@@ -264,6 +284,9 @@ peer_recall(struct host *h, const daos_obj_id_t *oids, uint32_t nr)
 {
 	while (site.peer_stalls)
 		dc_sleep(SC_MS);
+	if (site.peer_store.iov.iov_len != 0)
+		call_run(&site.peer_store);
+	site.peer_store.iov.iov_len = 0;
 }
 
 static void

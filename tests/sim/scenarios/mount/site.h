@@ -47,6 +47,7 @@ off_t other_size(void);
 bool other_finds_small_file(void);
 /* As a mount does before it loads the page. Returns whether that is exclusive. */
 bool other_take(uint32_t idx);
+void other_chmod(void);
 /* Give the container a quota that it exceeds. */
 void other_exhaust_quota(void);
 /* Take the file's array by dfs_get_file_oh(), after which it has no delegations. */
@@ -59,6 +60,9 @@ void peer_write_untold(off_t off, const void *data, size_t len);
  * writers. */
 void peer_map(void);
 void peer_stall(bool stalls);
+/* Map a small file, and write these bytes back before the next recall is answered. That waits for
+ * the other holders of the file's entry. */
+void peer_store(off_t off, const void *data, size_t len);
 /* As a mount does when it has written the page back. */
 void peer_make_exclusive(uint32_t idx);
 /* The highest end of a change that it has been told of. */

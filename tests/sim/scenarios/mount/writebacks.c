@@ -688,6 +688,15 @@ writeback_undoes_no_small_truncation(const struct kernel_conf *conf)
 			(int64_t)(conf->seed % 4) * 20000);
 }
 
+/* Another node has written FILL over all pages but the first. */
+static void
+small_file_check_write(struct file *f)
+{
+	CHECK(sys_msync(f) == 0);
+	for (off_t idx = 0; idx < SMALL_PAGE_NR; idx++)
+		CHECK(other_byte(idx * PAGE + 10) == (idx == 0 ? 's' : FILL));
+}
+
 /* The write waits for the writebacks, which the peer holds up, but not for the end of a lease. */
 static void
 later_write_beats_store_in_small_file(const struct kernel_conf *conf)
@@ -701,9 +710,60 @@ later_write_beats_store_in_small_file(const struct kernel_conf *conf)
 	writer = task_start(other_write_run, &write);
 	CHECK(!task_ends_within(writer, 200 * MS));
 	peer_stall(false);
-	CHECK(task_ends_within(writer, 1000 * MS) && sys_msync(f) == 0);
-	for (off_t idx = 0; idx < SMALL_PAGE_NR; idx++)
-		CHECK(other_byte(idx * PAGE + 10) == (idx == 0 ? 's' : FILL));
+	CHECK(task_ends_within(writer, 1000 * MS));
+	small_file_check_write(f);
+}
+
+/* The peer keeps the entry until this node has given it up. */
+static void
+later_write_beats_two_stores_in_small_file(const struct kernel_conf *conf)
+{
+	struct io write = {.off = PAGE, .data = filled, .len = (SMALL_PAGE_NR - 1) * PAGE};
+	struct file *f = small_file_dirty();
+
+	peer_store(PAGE - 1, "pp", 2);
+	CHECK(task_ends_within(task_start(other_write_run, &write), 1000 * MS));
+	small_file_check_write(f);
+	CHECK(other_byte(PAGE - 1) == 'p' && other_byte(PAGE) == FILL);
+}
+
+static void
+later_write_beats_store_after_chmod(const struct kernel_conf *conf)
+{
+	struct file *f = small_file_dirty();
+
+	other_chmod();
+	other_write(PAGE, filled, (SMALL_PAGE_NR - 1) * PAGE);
+	small_file_check_write(f);
+}
+
+static void
+later_write_beats_small_writeback(const struct kernel_conf *conf)
+{
+	struct file *f = small_file_dirty();
+	struct task *syncer = task_start(msync_run, f);
+
+	while (!page_is_being_written(0))
+		task_sleep(MS / 100);
+	other_write(PAGE, filled, (SMALL_PAGE_NR - 1) * PAGE);
+	task_join(syncer);
+	small_file_check_write(f);
+}
+
+/* The peer's cache has the old bytes for as long as it stalls. */
+static void
+small_writeback_outlasts_caches(const struct kernel_conf *conf)
+{
+	struct file *f = small_file_dirty();
+	struct task *syncer;
+
+	peer_map();
+	peer_stall(true);
+	syncer = task_start(msync_run, f);
+	task_sleep(200 * MS);
+	CHECK(other_byte(10) == 's' && page_is_being_written(0));
+	peer_stall(false);
+	CHECK(task_ends_within(syncer, 1000 * MS));
 }
 
 const struct scene writeback_scenes[] = {
@@ -746,5 +806,9 @@ const struct scene writeback_scenes[] = {
     SCENE(late_drop_keeps_store_after_outage, .fits = reaches_its_mount),
     SMALL_SCENE(writeback_undoes_no_small_truncation),
     SMALL_SCENE(later_write_beats_store_in_small_file),
+    SMALL_SCENE(later_write_beats_two_stores_in_small_file),
+    SMALL_SCENE(later_write_beats_store_after_chmod),
+    SMALL_SCENE(later_write_beats_small_writeback),
+    SMALL_SCENE(small_writeback_outlasts_caches),
     {},
 };
