@@ -271,6 +271,7 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 			 strerror(rc),
 			 rc == EPROTONOSUPPORT
 			     ? "; first run 'dmg pool upgrade' with release 10.0.0"
+			 : rc == EINVAL ? "; it may have been closed, so mount again"
 			 : rc == EROFS  ? "; unmount it, and run `daos filesystem upgrade`"
 			 : may_pass(rc) ? "; check that daos_agent and the servers run"
 					: "");

@@ -271,6 +271,7 @@ shared_with_10_0_0() { # a client that gets its handles from a mount does not co
 
 	on c1 mkdir /srv/first /srv/second
 	on c1 dfuse -m /srv/first --pool tank --cont rp --dump-handles "$work/handles"
+	fails_with "cannot use an upgraded pool; install release" on c1 "$old/bin/dfuse" --replace /srv/first
 	fails_with handles on c1 "$old/bin/dfuse" -m /srv/second --read-handles "$work/handles"
 	on c1 dfuse -m /srv/second --read-handles "$work/handles"
 	on c1 cmp /bin/bash /srv/second/copy

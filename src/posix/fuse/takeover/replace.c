@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/release.h"
 #include "client/cont/adopt.h"
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/delay.h"
@@ -106,6 +107,25 @@ child_await(struct dfuse *d, pid_t pid, uint64_t until_ns)
 	}
 }
 
+static const char earlier_release[] =
+    "the new dfuse is of an earlier release, which cannot use an upgraded pool; install "
+    "release " RELEASE_NAME " or a later one";
+
+/* Release 10 takes the handle of an upgraded pool for an invalid one. Later releases word the
+ * reason for an invalid handle differently. */
+static bool
+trial_met_upgraded_pool(struct dfuse *d)
+{
+	bool is_upgraded = false;
+
+	if (strcmp(state_get()->reason,
+		   "the new dfuse cannot use the container's handle: Invalid argument") != 0)
+		return false;
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
+		is_upgraded |= dc_cont_has_feature(vol->coh, FEAT_LEVEL_11);
+	return is_upgraded;
+}
+
 static const char *
 trial_run(struct dfuse *d, const char *program)
 {
@@ -126,7 +146,7 @@ trial_run(struct dfuse *d, const char *program)
 	if (state->trial_layout != 0)
 		return NULL;
 	if (state->reason[0] != '\0')
-		return state->reason;
+		return trial_met_upgraded_pool(d) ? earlier_release : state->reason;
 	return dfuse_now_ns() > until_ns
 		   ? "the new dfuse has not reached the servers in 30 s"
 		   : "the new dfuse does not start with this mount's options and environment";
@@ -205,8 +225,7 @@ volumes_hand_over(struct dfuse *d)
 		if (rc == 0 || rc == -DER_NO_HDL || rc == -DER_NONEXIST)
 			rc = dc_cont_hand_over(vol->coh, layout);
 	if (rc == -DER_NOTSUPPORTED)
-		return "the new dfuse is of an earlier release, which cannot use an "
-		       "upgraded pool";
+		return earlier_release;
 	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_NONEXIST)
 		return "the management service has not agreed to an earlier release; try "
 		       "again, or mount again";
