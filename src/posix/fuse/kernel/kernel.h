@@ -35,6 +35,8 @@ void thread_sleep_ms(int ms);
 
 /* Have one of the notifier's threads call notice_send(). False: they have been dismissed. */
 bool notifier_queue(struct notifier *t, struct notice *notice);
+/* Try again to start a thread that the notifier lacks. False: the system still refuses it. */
+bool notifier_grow(struct notifier *t);
 /* For the send() of a notice: run a function that only writes notifications, and wait for it. It
  * does not run once the mount is ending. */
 void notify_relay(struct dfuse *d, void (*send)(struct dfuse *d, void *arg), void *arg);
@@ -75,7 +77,9 @@ FILE *proc_open(const char *path);
 bool proc_list(const char *path, long *position, bool (*visit)(int number, void *arg), void *arg);
 /* Read the memory of a thread. Returns how many bytes it has got. */
 size_t proc_memory_read(pid_t tid, unsigned long address, void *buf, size_t bytes);
-/* Fill both parts in that way, unless it would need a page fault. */
-bool proc_resident_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2]);
+/* Can that be done without a page fault? */
+bool proc_is_resident(pid_t tid, uintptr_t address, size_t len);
+/* Fill both parts in that way. */
+bool proc_parts_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2]);
 
 #endif

@@ -181,9 +181,8 @@ proc_memory_read(pid_t tid, unsigned long address, void *buf, size_t bytes)
 	return len > 0 ? len : 0;
 }
 
-/* A fault could wait for this mount, or for a handler in the program. */
-static bool
-is_resident(pid_t tid, uintptr_t address, size_t len)
+bool
+proc_is_resident(pid_t tid, uintptr_t address, size_t len)
 {
 	enum { BATCH_NR = 256 };
 	const size_t page_bytes = getpagesize();
@@ -206,11 +205,10 @@ is_resident(pid_t tid, uintptr_t address, size_t len)
 }
 
 bool
-proc_resident_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2])
+proc_parts_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2])
 {
 	/* NOLINTNEXTLINE(performance-no-int-to-ptr): an address of the caller */
 	const struct iovec remote = {(void *)address, parts[0].iov_len + parts[1].iov_len};
 
-	return is_resident(tid, address, remote.iov_len) &&
-	       process_vm_readv(tid, parts, 2, &remote, 1, 0) == (ssize_t)remote.iov_len;
+	return process_vm_readv(tid, parts, 2, &remote, 1, 0) == (ssize_t)remote.iov_len;
 }

@@ -204,6 +204,17 @@ notifier_queue(struct notifier *t, struct notice *notice)
 	return is_queued;
 }
 
+bool
+notifier_grow(struct notifier *t)
+{
+	bool has_grown;
+
+	pthread_mutex_lock(&t->lock);
+	has_grown = t->ending || !notifier_lacks_thread(t) || thread_add_locked(t) == 0;
+	pthread_mutex_unlock(&t->lock);
+	return has_grown;
+}
+
 struct relayed {
 	struct notice notice;
 	void (*send)(struct dfuse *d, void *arg);

@@ -15,10 +15,12 @@
 #include "posix/fuse/serve/serve.h"
 
 enum { STOP_POLL_NS = 250000 };
+enum { THREADLESS_S = 10 };    /* for a thread that the system refuses to start */
 enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */
 
 struct notice_wait {
 	void *worker;
+	_Atomic bool has_thread;
 	bool done;
 	void *result;             /* gets the data of a struct call */
 	bool (*stops)(void *arg); /* may be NULL; it counts once the notice has a sender */
@@ -33,7 +35,8 @@ struct call {
 };
 
 /* A load may wait for a range's notification or for a stat(), and leaves earlier ones blocked on
- * its own page. Those threads therefore have no bound. */
+ * its own page. Those threads therefore have no fixed bound. There is one for each waiting request,
+ * and one for each change of the size during a load, until that is answered. */
 bool
 notifier_lacks_thread(const struct notifier *t)
 {
@@ -53,6 +56,8 @@ void
 notice_send(struct notifier *t, struct notice *notice)
 {
 	pthread_mutex_lock(&t->lock);
+	if (notice->wait != NULL)
+		notice->wait->has_thread = true;
 	if (notice->wait != NULL && notice->sender != NULL)
 		*notice->sender = thread_self();
 	pthread_mutex_unlock(&t->lock);
@@ -113,14 +118,20 @@ notify(struct dfuse *d, struct notice *notice)
 	notifier_queue(&d->notifier, notice);
 }
 
-/* Returns EIO if the notice is still to be sent, and ENOMEM if it never will be. */
+/*
+ * Returns EAGAIN if wait.stops has ended the wait, EIO if the notice is still to be sent for
+ * another reason, and ENOMEM if it never will be.
+ *
+ * If the system refuses a further thread, all others may be blocked on the page of the waiting
+ * request. That request then has to fail, and one of them sends the notice afterwards.
+ */
 static int
 enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, struct notice_wait wait)
 {
 	const _Atomic pid_t *sender = notice->sender;
 	const uint64_t pause_ns = wait.stops != NULL ? STOP_POLL_NS : SECOND_NS;
-	uint64_t now_ns = dfuse_now_ns();
-	bool over = false;
+	uint64_t now_ns = dfuse_now_ns(), grown_ns = now_ns;
+	bool over = false, stops = false;
 
 	wait.worker = job_worker();
 	notice->wait = &wait;
@@ -133,15 +144,20 @@ enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, stru
 			     until_ns > now_ns ? MIN(until_ns - now_ns, pause_ns) : 1) != 0)
 			request_insist();
 		now_ns = dfuse_now_ns();
-		over = wait.stops != NULL && *sender != 0 && wait.stops(wait.arg) &&
-		       !own_thread_may_run(t->d, *sender);
+		if (wait.has_thread || notifier_grow(t))
+			grown_ns = now_ns;
+		stops = wait.stops != NULL && *sender != 0 && wait.stops(wait.arg) &&
+			!own_thread_may_run(t->d, *sender);
 		pthread_mutex_lock(&t->lock);
-		over |= wait.done || serve_ending(t->d) || now_ns >= until_ns;
+		over = stops || wait.done || serve_ending(t->d) || now_ns >= until_ns ||
+		       now_ns >= grown_ns + THREADLESS_S * SECOND_NS;
 		if (over && !wait.done)
 			notice->wait = NULL;
 		pthread_mutex_unlock(&t->lock);
 	}
-	return wait.done ? 0 : EIO;
+	if (wait.done)
+		return 0;
+	return stops ? EAGAIN : EIO;
 }
 
 bool
@@ -282,9 +298,10 @@ static int
 range_send(struct node *n, struct flush like, struct notice_wait wait)
 {
 	struct flush *flush = malloc(sizeof(*flush));
-	bool async = request_may_be_async(), sent;
+	bool async = request_may_be_async();
 	struct dfuse *d = n->vol->d;
 	uint64_t until_ns = UINT64_MAX;
+	int rc;
 
 	if (flush == NULL)
 		return ENOMEM;
@@ -293,12 +310,10 @@ range_send(struct node *n, struct flush like, struct notice_wait wait)
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
 	size_notification_begin(n);
-	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait) == 0;
+	rc = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait);
 	size_notification_end(n);
 	d->range_waiter_nr -= async;
-	return sent                                                                  ? 0
-	       : wait.stops != NULL && !serve_ending(d) && dfuse_now_ns() < until_ns ? EAGAIN
-										     : EIO;
+	return rc == ENOMEM ? EIO : rc;
 }
 
 int

@@ -68,14 +68,16 @@ struct peek {
 	bool is_done;
 };
 
-/* This takes the lock of the caller's address space, whose holder may wait for this mount. */
+/* This takes the lock of the caller's address space, whose holder may wait for this mount. A page
+ * fault could wait for it too, or for a handler in the program. */
 static void
 peek_run(const struct dfuse *d, void *data)
 {
 	struct peek *p = data;
 	const struct iovec local[] = {{p->proof, PROOF_BYTES}, {p->unsent->bytes, p->unsent->len}};
 
-	p->is_done = proc_resident_read(p->tid, p->address, local);
+	p->is_done = proc_is_resident(p->tid, p->address, PROOF_BYTES + p->unsent->len) &&
+		     proc_parts_read(p->tid, p->address, local);
 	unsent_put(p->unsent);
 }
 

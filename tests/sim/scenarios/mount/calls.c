@@ -201,6 +201,19 @@ positioned_part_stores_no_more(const struct kernel_conf *conf)
 }
 
 static void
+part_reads_only_resident_memory(const struct kernel_conf *conf)
+{
+	struct io write = {.off = ARRAY_BYTES, .len = TWO_PARTS};
+	struct task *writer;
+
+	memory_page_out(filled + MIB);
+	writer = first_part_send(pwrite_run, &write, 0);
+	CHECK(other_size() == ARRAY_BYTES + MIB);
+	task_finish(writer, writer);
+	CHECK(write.result == TWO_PARTS);
+}
+
+static void
 part_beside_pages_stores_no_more(const struct kernel_conf *conf)
 {
 	struct io write = {.off = ARRAY_BYTES, .len = TWO_PARTS};
@@ -260,6 +273,7 @@ const struct scene call_scenes[] = {
     SCENE(new_write_follows_truncation),
     SCENE(part_stores_its_chunk_once, .fits = traces_callers),
     SCENE(positioned_part_stores_no_more, .fits = traces_callers),
+    SCENE(part_reads_only_resident_memory, .fits = traces_callers),
     SCENE(part_beside_pages_stores_no_more, .fits = traces_callers),
     SCENE(overwriting_part_stores_no_more, .fits = traces_callers),
     SCENE(truncated_chunk_is_stored_again, .fits = traces_callers),

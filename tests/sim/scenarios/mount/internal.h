@@ -59,6 +59,8 @@ extern struct kernel {
 	struct task *trapped;
 	const char *pinned; /* the page that was pinned last, as /proc shows its mapping */
 	uint32_t pinned_idx;
+	uintptr_t paged_out; /* see memory_page_out() */
+	bool refuses_threads;
 } kernel;
 
 /* --- tasks.c --- */

@@ -67,6 +67,8 @@ void task_release(struct task *t);
 void task_sleep(uint64_t ns);
 
 struct file *sys_open(int flags);
+/* Open the file by a request to create it, and leave it open. */
+int sys_create(const char *name);
 int sys_close(struct file *f);
 bool file_is_direct(const struct file *f);
 ssize_t sys_pread(struct file *f, void *buf, size_t len, off_t off);
@@ -94,6 +96,11 @@ int mapped_load(struct file *f, off_t off);
 int mapped_store(struct file *f, off_t off, char byte);
 /* Pin a page for a transfer, which makes it dirty. Returns its bytes. */
 char *mapped_pin(struct file *f, uint32_t idx);
+
+/* The programs' memory from this address on is no longer resident. */
+void memory_page_out(const void *from);
+/* Let dfuse start no thread, or end that. */
+void own_tasks_refuse(bool refuses);
 
 bool page_is_cached(uint32_t idx);
 bool page_is_being_written(uint32_t idx);

@@ -227,6 +227,41 @@ version_follows_own_write(const struct kernel_conf *conf)
 	CHECK(mapped_load(f, 0) == 'w' && sys_flock(f, LOCK_EX) == 0 && page_is_cached(0));
 }
 
+/* Nothing watches the pages of a closed file. */
+static void
+version_finds_small_write_at_old_time(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	CHECK(mapped_load(f, 7) == FILL && sys_close(f) == 0);
+	task_sleep(200 * MS);
+	other_write_at_old_time(7, "b", 1);
+	CHECK(mapped_load(mapped(O_RDONLY), 7) == 'b');
+}
+
+/* In one of the rounds, the first write goes to the engine whose clock is ahead. */
+static void
+version_finds_write_by_slow_clock(const struct kernel_conf *conf)
+{
+	constexpr off_t chunk_bytes = STRIPED_BYTES / ENGINE_NR;
+	struct file *f = mapped(O_RDONLY);
+
+	for (int round = 0; round < ENGINE_NR * ENGINE_NR; round++) {
+		const off_t first = round % ENGINE_NR * chunk_bytes;
+		const off_t second = (first + chunk_bytes) % STRIPED_BYTES + round;
+
+		server_skew(round / ENGINE_NR, 300 * MS);
+		other_write(first + PAGE, "o", 1);
+		server_skew(round / ENGINE_NR, 0);
+		CHECK(sys_flock(f, LOCK_EX) == 0 && sys_flock(f, LOCK_UN) == 0);
+		CHECK(mapped_load(f, second) == FILL);
+		peer_write_untold(second, "p", 1);
+		CHECK(sys_flock(f, LOCK_EX) == 0 && mapped_load(f, second) == 'p');
+		CHECK(sys_flock(f, LOCK_UN) == 0);
+		task_sleep(400 * MS);
+	}
+}
+
 /* --- without a watch --- */
 
 /* A library keeps its pages however long that takes. The timer alone would need 3 s. */
@@ -492,6 +527,8 @@ const struct scene mapping_scenes[] = {
     SCENE(other_ranges_are_not_told),
     SCENE(version_keeps_pages),
     SMALL_SCENE(version_follows_own_write),
+    SMALL_SCENE(version_finds_small_write_at_old_time),
+    {"version_finds_write_by_slow_clock", version_finds_write_by_slow_clock, STRIPED_BYTES},
     SCENE(watch_returns_after_restart, .fits = traces_callers),
     SCENE(unwatched_file_is_compared),
     SCENE(unwatched_pages_stay_until_fsync),

@@ -418,6 +418,22 @@ raise_waits_for_link(const struct kernel_conf *conf)
 }
 
 static void
+create_run(void *unused)
+{
+	CHECK(sys_create("f") == 0);
+}
+
+/* The first attempt is refused unless the caller owns the file. */
+static void
+raise_waits_for_create(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDONLY);
+
+	CHECK(sys_create("f") == 0 || sys_create("f") == 0);
+	setter_race(f, create_run, ARRAY_BYTES);
+}
+
+static void
 emptying_open_run(void *unused)
 {
 	sys_open(O_WRONLY | O_TRUNC);
@@ -569,6 +585,35 @@ repeated_load_raises_once(const struct kernel_conf *conf)
 	size_stays(CUT + 2001);
 }
 
+static void
+drop_outlasts_refused_thread(const struct kernel_conf *conf)
+{
+	struct io write = {.data = "w", .len = 1};
+	struct file *f = mapped(O_RDONLY);
+	struct task *writer;
+
+	CHECK(mapped_load(f, 0) == FILL);
+	other_begin_writing();
+	CHECK(mapped_load(f, 0) == FILL);
+	own_tasks_refuse(true);
+	writer = task_start(other_write_run, &write);
+	CHECK(!task_ends_within(writer, 200 * MS));
+	own_tasks_refuse(false);
+	CHECK(task_ends_within(writer, 1500 * MS) && mapped_load(f, 0) == 'w');
+}
+
+static void
+call_fails_without_threads(const struct kernel_conf *conf)
+{
+	struct io seek = {sys_open(O_RDONLY)};
+
+	other_write(ARRAY_BYTES, filled, PAGE);
+	own_tasks_refuse(true);
+	CHECK(task_ends_within(task_start(seek_end_run, &seek), 40000 * MS) && seek.result == -EIO);
+	own_tasks_refuse(false);
+	CHECK(read_checked(conf, seek.file) == ARRAY_BYTES + PAGE);
+}
+
 const struct scene shrinking_scenes[] = {
     SCENE(truncation_ends_reads),
     SCENE(truncation_ends_mapping),
@@ -587,12 +632,15 @@ const struct scene shrinking_scenes[] = {
     SCENE(load_waits_for_write, .fits = reaches_its_mount),
     SCENE(load_waits_for_raise, .fits = reaches_its_mount),
     SCENE(load_cancels_raise),
+    SCENE(drop_outlasts_refused_thread),
+    SCENE(call_fails_without_threads),
     SCENE(append_drops_last_page),
     SCENE(steady_writer_starves_no_load, .fits = sees_callers),
     SCENE(cleared_write_is_not_stored, .fits = caches_writes),
     SCENE(raise_waits_for_truncation),
     SCENE(truncation_waits_for_raise),
     SCENE(raise_waits_for_link),
+    SCENE(raise_waits_for_create),
     SCENE(raise_waits_for_emptying_open),
     SCENE(read_finds_no_cleared_hole, .fits = caches_writes),
     SCENE(lock_leaves_no_cleared_hole, .fits = caches_writes),

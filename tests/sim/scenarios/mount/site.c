@@ -30,7 +30,8 @@ struct other_call {
 		STORES,
 		LIMITS,
 		HANDS_OUT,
-		CHANGES_MODE
+		CHANGES_MODE,
+		WRITES_AT_OLD_TIME
 	} kind;
 	daos_off_t off;
 	d_iov_t iov;
@@ -72,6 +73,8 @@ site_daos_init(void)
 static const char *
 file_name(void)
 {
+	if (site.scene->file_bytes == STRIPED_BYTES)
+		return "striped";
 	return site.scene->file_bytes == SMALL_BYTES ? "s" : "f";
 }
 
@@ -95,6 +98,7 @@ call_run(void *arg)
 	dfs_t *dfs = c->is_peers ? site.peer.dfs : site.other.dfs;
 	struct dfs_known known;
 	struct dfs_take take;
+	struct stat st;
 	dfs_obj_t *file;
 
 	if (c->is_peers && site.peer_file == NULL)
@@ -103,6 +107,11 @@ call_run(void *arg)
 	switch (c->kind) {
 	case WRITES:
 		OK(dfs_write(dfs, file, &sgl, c->off, NULL));
+		break;
+	case WRITES_AT_OLD_TIME:
+		OK(dfs_ostat(dfs, file, &st));
+		OK(dfs_write(dfs, file, &sgl, c->off, NULL));
+		OK(dfs_osetattr(dfs, file, &st, DFS_SET_ATTR_MTIME));
 		break;
 	case APPENDS:
 		OK(dfs_append(dfs, file, &sgl, &c->result));
@@ -165,6 +174,12 @@ void
 other_write(off_t off, const void *data, size_t len)
 {
 	other_call(&(struct other_call){WRITES, off, {(void *)data, len, len}});
+}
+
+void
+other_write_at_old_time(off_t off, const void *data, size_t len)
+{
+	other_call(&(struct other_call){WRITES_AT_OLD_TIME, off, {(void *)data, len, len}});
 }
 
 off_t
@@ -351,6 +366,23 @@ servers_restart(void)
 	site_call(restart_order);
 }
 
+static uint32_t skewed_node;
+static int64_t skew_ns;
+
+static void
+skew_order(struct sc *sc)
+{
+	sim_env_skew(sc->nodes[skewed_node].env, skew_ns);
+}
+
+void
+server_skew(uint32_t node, int64_t ns)
+{
+	skewed_node = node;
+	skew_ns = ns;
+	site_call(skew_order);
+}
+
 static void
 scene_task(void *arg)
 {
@@ -445,10 +477,12 @@ static void
 file_create(const char *name, size_t bytes)
 {
 	struct other_call c = {WRITES, 0, {malloc(bytes), bytes, bytes}};
+	const bool is_striped = bytes == STRIPED_BYTES;
 
 	CHECK(c.iov.iov_buf != NULL);
 	memset(c.iov.iov_buf, FILL, bytes);
-	OK(dfs_open(site.other.dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL,
+	OK(dfs_open(site.other.dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT,
+		    is_striped ? OC_SX : 0, is_striped ? STRIPED_BYTES / ENGINE_NR : 0, NULL,
 		    &site.file));
 	call_run(&c);
 	OK(dfs_release(site.file));
@@ -461,6 +495,7 @@ files_create(void *arg)
 	file_create("f", ARRAY_BYTES);
 	file_create("s", SMALL_BYTES);
 	file_create("lock", 1);
+	file_create("striped", STRIPED_BYTES);
 	return 0;
 }
 
@@ -471,7 +506,7 @@ static void
 site_play(void)
 {
 	const struct sc_conf conf = {.seed = site.conf.seed,
-				     .engine_nr = 3,
+				     .engine_nr = ENGINE_NR,
 				     .target_nr = 1,
 				     .client_nr = 1,
 				     .node_lease_s = 300};

@@ -12,14 +12,16 @@
 void sc_fail(const char *file, int line, const char *what) __attribute__((noreturn));
 #define CHECK(condition) ((condition) ? (void)0 : sc_fail(__FILE__, __LINE__, #condition))
 
-enum { FILL = 'a' };
+enum { FILL = 'a', ENGINE_NR = 3 };
 constexpr off_t ARRAY_BYTES = 40 * PAGE_BYTES + 100;
 constexpr off_t SMALL_BYTES = 5000;
+constexpr off_t STRIPED_BYTES = ENGINE_NR * 16 * PAGE_BYTES; /* a chunk on each engine */
 
 struct scene {
 	const char *name;
 	void (*run)(const struct kernel_conf *conf); /* in a task */
-	size_t file_bytes; /* of FILL: ARRAY_BYTES in the file "f", or SMALL_BYTES in "s" */
+	size_t file_bytes; /* of FILL: ARRAY_BYTES in the file "f", SMALL_BYTES in "s", or
+			      STRIPED_BYTES */
 	uint32_t delay_percent;
 	bool (*fits)(const struct kernel_conf *conf); /* NULL: any kernel does */
 };
@@ -40,6 +42,8 @@ void scenes_run(int argc, char **argv, const struct scene *const *lists);
 
 /* In a task: make a call on the other node, and wait until it has returned. */
 void other_write(off_t off, const void *data, size_t len);
+/* It sets the modification time back afterwards. */
+void other_write_at_old_time(off_t off, const void *data, size_t len);
 off_t other_append(const void *data, size_t len);
 size_t other_read(off_t off, void *buf, size_t len);
 void other_truncate(off_t size);
@@ -74,6 +78,8 @@ void mounter_cut(bool is_cut);
 void mounter_stall(void);
 /* Stop and start each engine in turn. */
 void servers_restart(void);
+/* Let an engine's clock be ahead of the others. */
+void server_skew(uint32_t node, int64_t ns);
 
 /* In a task: run a function of the simulator's harness, and wait for it. */
 struct sc;

@@ -398,28 +398,43 @@ sender_run(void *arg)
 	t->thread_nr--;
 }
 
+void
+own_tasks_refuse(bool refuses)
+{
+	kernel.refuses_threads = refuses;
+}
+
+bool
+notifier_grow(struct notifier *t)
+{
+	struct sending *s;
+
+	if (t->first == NULL || !notifier_lacks_thread(t))
+		return true;
+	if (kernel.refuses_threads)
+		return false;
+	s = malloc(sizeof(*s));
+	CHECK(s != NULL);
+	*s = (struct sending){t, t->first};
+	t->first = t->first->next;
+	t->thread_nr++;
+	task_create(sender_run, s, true);
+	return true;
+}
+
 bool
 notifier_queue(struct notifier *t, struct notice *notice)
 {
-	struct sending *s;
+	struct notice **link = &t->first;
 
 	t->d = kernel.d;
 	t->d->notice_nr++;
 	notice->next = NULL;
 	t->unsent_nr++;
-	if (!notifier_lacks_thread(t)) {
-		struct notice **link = &t->first;
-
-		while (*link != NULL)
-			link = &(*link)->next;
-		*link = notice;
-		return true;
-	}
-	s = malloc(sizeof(*s));
-	CHECK(s != NULL);
-	*s = (struct sending){t, notice};
-	t->thread_nr++;
-	task_create(sender_run, s, true);
+	while (*link != NULL)
+		link = &(*link)->next;
+	*link = notice;
+	notifier_grow(t);
 	return true;
 }
 
@@ -633,11 +648,25 @@ proc_memory_read(pid_t tid, unsigned long address, void *buf, size_t bytes)
 	return 0;
 }
 
+void
+memory_page_out(const void *from)
+{
+	kernel.paged_out = (uintptr_t)from;
+}
+
 bool
-proc_resident_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2])
+proc_is_resident(pid_t tid, uintptr_t address, size_t len)
+{
+	return kernel.paged_out == 0 || address + len <= kernel.paged_out;
+}
+
+bool
+proc_parts_read(pid_t tid, uintptr_t address, const struct iovec parts[static 2])
 {
 	const char *from = (const char *)address; /* NOLINT(performance-no-int-to-ptr) */
 
+	/* The fault could wait for the program, which waits for dfuse. */
+	CHECK(proc_is_resident(tid, address, parts[0].iov_len + parts[1].iov_len));
 	memcpy(parts[0].iov_base, from, parts[0].iov_len);
 	memcpy(parts[1].iov_base, from + parts[0].iov_len, parts[1].iov_len);
 	return true;

@@ -48,6 +48,29 @@ sys_open(int flags)
 	return f;
 }
 
+/* fuse_create_open() for a name that the kernel takes to be free. It gives fuse_iget() no version.
+ */
+int
+sys_create(const char *name)
+{
+	const struct fuse_create_in in = {.flags = O_RDONLY | O_CREAT, .mode = S_IFREG | 0644};
+	struct {
+		struct fuse_entry_out entry;
+		struct fuse_open_out open;
+	} out;
+	ssize_t rc;
+
+	syscall_enter(SYS_openat, NULL, 0, 0);
+	rc = request_call(FUSE_CREATE, FUSE_ROOT_ID, &in, sizeof(in), name, strlen(name) + 1, &out,
+			  sizeof(out));
+	if (rc >= 0)
+		attrs_change(&out.entry.attr, out.entry.attr_valid, out.entry.attr_valid_nsec,
+			     UINT64_MAX);
+	if (rc >= 0 && (out.open.open_flags & FOPEN_KEEP_CACHE) == 0)
+		pages_invalidate_range(0, FILE_PAGE_NR);
+	return (int)syscall_leave(MIN(rc, 0));
+}
+
 static void
 nothing_ends(struct request *r)
 {
