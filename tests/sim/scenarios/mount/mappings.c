@@ -239,27 +239,25 @@ version_finds_small_write_at_old_time(const struct kernel_conf *conf)
 	CHECK(mapped_load(mapped(O_RDONLY), 7) == 'b');
 }
 
-/* In one of the rounds, the first write goes to the engine whose clock is ahead. */
+/* With one of three seeds, the first write goes to the engine whose clock is ahead. */
 static void
 version_finds_write_by_slow_clock(const struct kernel_conf *conf)
 {
 	constexpr off_t chunk_bytes = STRIPED_BYTES / ENGINE_NR;
-	struct file *f = mapped(O_RDONLY);
+	const uint32_t node = conf->seed / ENGINE_NR % ENGINE_NR;
+	const off_t first = (off_t)(conf->seed % ENGINE_NR) * chunk_bytes;
+	const off_t second = (first + chunk_bytes) % STRIPED_BYTES + 1;
+	struct file *f;
 
-	for (int round = 0; round < ENGINE_NR * ENGINE_NR; round++) {
-		const off_t first = round % ENGINE_NR * chunk_bytes;
-		const off_t second = (first + chunk_bytes) % STRIPED_BYTES + round;
-
-		server_skew(round / ENGINE_NR, 300 * MS);
-		other_write(first + PAGE, "o", 1);
-		server_skew(round / ENGINE_NR, 0);
-		CHECK(sys_flock(f, LOCK_EX) == 0 && sys_flock(f, LOCK_UN) == 0);
-		CHECK(mapped_load(f, second) == FILL);
-		peer_write_untold(second, "p", 1);
-		CHECK(sys_flock(f, LOCK_EX) == 0 && mapped_load(f, second) == 'p');
-		CHECK(sys_flock(f, LOCK_UN) == 0);
-		task_sleep(400 * MS);
-	}
+	peer_write(second, "b", 1);
+	other_begin_writing();
+	f = mapped(O_RDONLY);
+	server_skew(node, 300 * MS);
+	other_write(first, "o", 1);
+	server_skew(node, 0);
+	CHECK(mapped_load(f, second) == 'b');
+	peer_write_untold(second, "p", 1);
+	CHECK(sys_flock(f, LOCK_EX) == 0 && mapped_load(f, second) == 'p');
 }
 
 /* --- without a watch --- */

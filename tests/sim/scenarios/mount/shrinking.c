@@ -586,20 +586,17 @@ repeated_load_raises_once(const struct kernel_conf *conf)
 }
 
 static void
-drop_outlasts_refused_thread(const struct kernel_conf *conf)
+call_outlasts_refused_thread(const struct kernel_conf *conf)
 {
-	struct io write = {.data = "w", .len = 1};
-	struct file *f = mapped(O_RDONLY);
-	struct task *writer;
+	struct io seek = {sys_open(O_RDONLY)};
+	struct task *seeker;
 
-	CHECK(mapped_load(f, 0) == FILL);
-	other_begin_writing();
-	CHECK(mapped_load(f, 0) == FILL);
+	other_write(ARRAY_BYTES, filled, PAGE);
 	own_tasks_refuse(true);
-	writer = task_start(other_write_run, &write);
-	CHECK(!task_ends_within(writer, 200 * MS));
+	seeker = task_start(seek_end_run, &seek);
+	CHECK(!task_ends_within(seeker, 200 * MS));
 	own_tasks_refuse(false);
-	CHECK(task_ends_within(writer, 1500 * MS) && mapped_load(f, 0) == 'w');
+	CHECK(task_ends_within(seeker, 1500 * MS) && seek.result == ARRAY_BYTES + PAGE);
 }
 
 static void
@@ -632,7 +629,7 @@ const struct scene shrinking_scenes[] = {
     SCENE(load_waits_for_write, .fits = reaches_its_mount),
     SCENE(load_waits_for_raise, .fits = reaches_its_mount),
     SCENE(load_cancels_raise),
-    SCENE(drop_outlasts_refused_thread),
+    SCENE(call_outlasts_refused_thread),
     SCENE(call_fails_without_threads),
     SCENE(append_drops_last_page),
     SCENE(steady_writer_starves_no_load, .fits = sees_callers),

@@ -366,6 +366,20 @@ servers_restart(void)
 	site_call(restart_order);
 }
 
+static void
+slow_order(struct sc *sc)
+{
+	const struct sim_link slow = {.delay_min_ns = 5 * SC_MS, .delay_max_ns = 5 * SC_MS};
+
+	SC_RC(sim_net_set_link(sc->sn, SIM_NODE_ANY, SIM_NODE_ANY, &slow));
+}
+
+void
+network_slow(void)
+{
+	site_call(slow_order);
+}
+
 static uint32_t skewed_node;
 static int64_t skew_ns;
 

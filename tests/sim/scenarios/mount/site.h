@@ -78,6 +78,8 @@ void mounter_cut(bool is_cut);
 void mounter_stall(void);
 /* Stop and start each engine in turn. */
 void servers_restart(void);
+/* From now on, a round trip takes 10 ms. */
+void network_slow(void);
 /* Let an engine's clock be ahead of the others. */
 void server_skew(uint32_t node, int64_t ns);
 

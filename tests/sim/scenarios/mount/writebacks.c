@@ -688,6 +688,29 @@ writeback_undoes_no_small_truncation(const struct kernel_conf *conf)
 			(int64_t)(conf->seed % 4) * 20000);
 }
 
+static void
+msync_try_run(void *f)
+{
+	(void)sys_msync(f);
+}
+
+/* The truncation passes when the node's lease has ended, at any step of a writeback. */
+static void
+late_writeback_undoes_no_small_truncation(const struct kernel_conf *conf)
+{
+	struct file *f = small_file_dirty();
+	struct task *syncer;
+
+	network_slow();
+	syncer = task_start(msync_try_run, f);
+	task_sleep((1 + conf->seed % 12 * 3) * MS);
+	mounter_cut(true);
+	other_truncate(1000);
+	mounter_cut(false);
+	task_join(syncer);
+	CHECK(other_size() == 1000);
+}
+
 /* Another node has written FILL over all pages but the first. */
 static void
 small_file_check_write(struct file *f)
@@ -727,14 +750,32 @@ later_write_beats_two_stores_in_small_file(const struct kernel_conf *conf)
 	CHECK(other_byte(PAGE - 1) == 'p' && other_byte(PAGE) == FILL);
 }
 
+/* One writeback is slower than the release of the entry, and causes no conflict before its update.
+ */
+static void
+single_store_race(bool changes_mode)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0 && mapped_store(f, 11, 's') == 0);
+	task_sleep(200 * MS);
+	network_slow();
+	if (changes_mode)
+		other_chmod();
+	other_write(10, filled, 1);
+	CHECK(sys_msync(f) == 0 && other_byte(10) == FILL && other_byte(11) == 's');
+}
+
+static void
+same_bytes_beat_store_in_small_file(const struct kernel_conf *conf)
+{
+	single_store_race(false);
+}
+
 static void
 later_write_beats_store_after_chmod(const struct kernel_conf *conf)
 {
-	struct file *f = small_file_dirty();
-
-	other_chmod();
-	other_write(PAGE, filled, (SMALL_PAGE_NR - 1) * PAGE);
-	small_file_check_write(f);
+	single_store_race(true);
 }
 
 static void
@@ -805,8 +846,10 @@ const struct scene writeback_scenes[] = {
     SCENE(store_follows_write_of_dead_node),
     SCENE(late_drop_keeps_store_after_outage, .fits = reaches_its_mount),
     SMALL_SCENE(writeback_undoes_no_small_truncation),
+    SMALL_SCENE(late_writeback_undoes_no_small_truncation),
     SMALL_SCENE(later_write_beats_store_in_small_file),
     SMALL_SCENE(later_write_beats_two_stores_in_small_file),
+    SMALL_SCENE(same_bytes_beat_store_in_small_file),
     SMALL_SCENE(later_write_beats_store_after_chmod),
     SMALL_SCENE(later_write_beats_small_writeback),
     SMALL_SCENE(small_writeback_outlasts_caches),
