@@ -103,8 +103,8 @@ ROWS = [
      "version_follows_own_write"),
     ("the version of a small file has no hash", "../client/dfs/entry/inode_table.c", "hash != b->hash ||", "",
      "version_finds_small_write_at_old_time"),
-    ("the query of a version has no read timestamp", "../client/dfs/data/changes.c", "if (known.generation != 0 && known.generation ==",
-     "if (true || known.generation ==", "version_finds_write_by_slow_clock"),
+    ("the query of a version has no read timestamp", "../client/dfs/data/changes.c", "rc = daos_der2errno(dc_array_fence(oh, &newest));",
+     "newest = UINT64_MAX;", "version_finds_write_by_slow_clock"),
 
     # When a file shrinks
     ("a lock leaves the old size", LOCKS, "size_lower(n, &state, true);", "", "lock_lowers_size"),

@@ -239,25 +239,24 @@ version_finds_small_write_at_old_time(const struct kernel_conf *conf)
 	CHECK(mapped_load(mapped(O_RDONLY), 7) == 'b');
 }
 
-/* With one of three seeds, the first write goes to the engine whose clock is ahead. */
+/* With one of three seeds, the first write goes to the engine whose clock is ahead. The peer takes
+ * the version, because a load would also advance the clock of its engine. */
 static void
 version_finds_write_by_slow_clock(const struct kernel_conf *conf)
 {
 	constexpr off_t chunk_bytes = STRIPED_BYTES / ENGINE_NR;
 	const uint32_t node = conf->seed / ENGINE_NR % ENGINE_NR;
 	const off_t first = (off_t)(conf->seed % ENGINE_NR) * chunk_bytes;
-	const off_t second = (first + chunk_bytes) % STRIPED_BYTES + 1;
-	struct file *f;
+	const off_t second = (first + chunk_bytes) % STRIPED_BYTES;
+	struct file *f = sys_open(O_WRONLY);
+	uint64_t version;
 
-	peer_write(second, "b", 1);
+	CHECK(sys_pwrite(f, "b", 1, second) == 1);
 	other_begin_writing();
-	f = mapped(O_RDONLY);
-	server_skew(node, 300 * MS);
+	server_clock_advance(node, 300 * MS);
 	other_write(first, "o", 1);
-	server_skew(node, 0);
-	CHECK(mapped_load(f, second) == 'b');
-	peer_write_untold(second, "p", 1);
-	CHECK(sys_flock(f, LOCK_EX) == 0 && mapped_load(f, second) == 'p');
+	version = peer_version();
+	CHECK(sys_pwrite(f, "w", 1, second) == 1 && peer_version() != version);
 }
 
 /* --- without a watch --- */

@@ -10,9 +10,11 @@
 #include <unistd.h>
 
 #include "../delegation/host.h"
+#include "client/dfs/data/changes.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/quota/quota.h"
 #include "proto/quota_defs.h"
+#include "server/engine/engine_internal.h"
 
 enum { SETTLED_S = 20, SCENE_S = 600, POLL_NS = 100000 };
 
@@ -31,7 +33,8 @@ struct other_call {
 		LIMITS,
 		HANDS_OUT,
 		CHANGES_MODE,
-		WRITES_AT_OLD_TIME
+		WRITES_AT_OLD_TIME,
+		FIXES_VERSION
 	} kind;
 	daos_off_t off;
 	d_iov_t iov;
@@ -139,6 +142,9 @@ call_run(void *arg)
 	case STORES:
 		OK(dfs_obj_tell(file, c->kind == STORES ? PAGES_STORED : PAGES_WRITTEN,
 				(struct deleg_range){c->off, c->off + c->iov.iov_len}));
+		break;
+	case FIXES_VERSION:
+		OK(dfs_version_fix(file, &c->result));
 		break;
 	case LIMITS:
 		quota_set();
@@ -268,6 +274,12 @@ peer_store(off_t off, const void *data, size_t len)
 }
 
 uint64_t
+peer_version(void)
+{
+	return other_call(&(struct other_call){FIXES_VERSION, .is_peers = true});
+}
+
+uint64_t
 peer_heard_end(void)
 {
 	return site.peer_heard_end;
@@ -380,21 +392,13 @@ network_slow(void)
 	site_call(slow_order);
 }
 
-static uint32_t skewed_node;
-static int64_t skew_ns;
-
-static void
-skew_order(struct sc *sc)
-{
-	sim_env_skew(sc->nodes[skewed_node].env, skew_ns);
-}
-
 void
-server_skew(uint32_t node, int64_t ns)
+server_clock_advance(uint32_t node, uint64_t ns)
 {
-	skewed_node = node;
-	skew_ns = ns;
-	site_call(skew_order);
+	struct obj_svc *svc = &site.sc.nodes[node].engine->targets[0].objs;
+	const uint64_t now_ns = env_real_ns(xs_env(svc->xs));
+
+	SC_RC(hlc_recv(&svc->hlc, now_ns, hlc_from_ns(now_ns + ns)));
 }
 
 static void

@@ -69,6 +69,8 @@ void peer_stall(bool stalls);
 void peer_store(off_t off, const void *data, size_t len);
 /* As a mount does when it has written the page back. */
 void peer_make_exclusive(uint32_t idx);
+/* As a mount without a delegation does before its first load. */
+uint64_t peer_version(void);
 /* The highest end of a change that it has been told of. */
 uint64_t peer_heard_end(void);
 
@@ -80,8 +82,8 @@ void mounter_stall(void);
 void servers_restart(void);
 /* From now on, a round trip takes 10 ms. */
 void network_slow(void);
-/* Let an engine's clock be ahead of the others. */
-void server_skew(uint32_t node, int64_t ns);
+/* Let an engine's next epochs be so far ahead of the others' clocks. */
+void server_clock_advance(uint32_t node, uint64_t ns);
 
 /* In a task: run a function of the simulator's harness, and wait for it. */
 struct sc;
