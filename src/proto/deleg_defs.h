@@ -144,6 +144,15 @@ deleg_ranges_span(struct deleg_range a, struct deleg_range b)
 	return (struct deleg_range){a.off < b.off ? a.off : b.off, a.end > b.end ? a.end : b.end};
 }
 
+/* Return the whole pages that contain the range. page_bytes is a power of two. */
+static inline struct deleg_range
+deleg_range_pages(struct deleg_range range, uint64_t page_bytes)
+{
+	const uint64_t last = (range.end - 1) | (page_bytes - 1);
+
+	return (struct deleg_range){range.off & -page_bytes, last < UINT64_MAX ? last + 1 : last};
+}
+
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */
 struct deleg_ref {
 	daos_obj_id_t oid;

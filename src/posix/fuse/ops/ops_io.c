@@ -600,7 +600,8 @@ zero(struct handle *h, off_t offset, off_t length, bool keep_size)
 {
 	struct node *n = h->node;
 	struct page_io pio = {.kind = PAGE_IO_DIRECT, .size = length, .off = offset};
-	int rc = page_io_begin(n, &pio);
+	const int awaited_rc = writeback_tells_await_range(n, offset, length);
+	int rc = page_io_begin(n, &pio) ?: awaited_rc;
 
 	if (rc == 0)
 		rc = dfs_zero(n->vol->dfs, h->obj, offset, length, !keep_size);

@@ -185,6 +185,7 @@ serve_writeback(struct write_request *w)
 	if (n->vol->d->conf.multi_user)
 		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, node_id(n), true);
 	rc = io_begin(w, PAGE_IO_WRITEBACK, overwrite_check(h));
+	tell.changed = writeback_changes(n, w->data, w->size, w->off);
 	if (rc == 0)
 		rc = writeback_run(w);
 	rc = result_settle(w, rc);

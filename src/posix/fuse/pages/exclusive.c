@@ -82,7 +82,7 @@ exclusive_admit(struct node *n, struct deleg_range range)
 }
 
 int
-exclusive_announce(struct node *n, struct deleg_range range)
+exclusive_announce(struct node *n, struct deleg_range range, struct deleg_range changed)
 {
 	struct exclusive *x = exclusive_of(n->opened);
 	bool is_known;
@@ -100,7 +100,7 @@ exclusive_announce(struct node *n, struct deleg_range range)
 		node_unlock(n);
 	}
 	return is_known && !dfs_obj_must_tell(n->obj) ? 0
-						      : dfs_obj_tell(n->obj, PAGES_STORED, range);
+						      : dfs_obj_tell(n->obj, PAGES_STORED, changed);
 }
 
 void

@@ -302,6 +302,10 @@ int conflict_report(struct handle *h);
 void conflicts_forget_locked(struct handle *h);
 /* Let conflict_report() also tell of a failed writeback whose error no program has got. */
 void writeback_note_unreported(struct node *n);
+/* Call before a writeback is stored. Returns its range without the unchanged bytes at both ends.
+ * That still meets all of its pages. */
+struct deleg_range writeback_changes(const struct node *n, const char *data, size_t size,
+				     off_t off);
 /* Record that a writeback or a write has failed, and may have been stored in part. */
 void writeback_note_failed(struct node *n);
 
@@ -313,6 +317,7 @@ struct writeback_tell {
 	uint64_t began_ns; /* 0: they need not */
 	enum pages_event event;
 	struct deleg_range range;
+	struct deleg_range changed; /* set by the caller, from writeback_changes() */
 };
 
 /* Wait until other nodes have followed a write that has gone to the offset `at`. */
@@ -333,9 +338,10 @@ void writeback_tells_outlast(struct node *n);
 
 /* --- told.c --- */
 
-/* Another node's write, which returns only when this one has dropped its range. */
+/* Another node's write, writeback or take, which ends only when this one has dropped its range. */
 struct followed_write {
 	struct list link;
+	enum pages_event event;
 	struct deleg_range range;
 	bool is_exact; /* a program has written every byte */
 	/* The writer waits only while mapping_tenure_locked() still has this value. */
@@ -349,6 +355,8 @@ const struct list *followed_writes_locked(const struct opened *o);
 bool drops_late_locked(const struct opened *o);
 /* Record that the node has read data of the file, or has stored a page. Call before the answer. */
 void told_note_seen(struct node *n, bool is_read);
+/* Record that a load gives the kernel the file's bytes up to this offset. */
+void told_note_loaded(struct node *n, uint64_t end);
 /* Record that the node is using its pages. */
 void told_note_load(struct opened *o);
 /* This is dfs_host.pages_changed. */
@@ -374,7 +382,7 @@ void growth_waiters_wake_locked(const struct opened *o);
 /* Decide whether the pages of a writeback become exclusive. */
 bool exclusive_admit(struct node *n, struct deleg_range range);
 /* Make the pages of a writeback exclusive, and wait until other nodes have dropped them. */
-int exclusive_announce(struct node *n, struct deleg_range range);
+int exclusive_announce(struct node *n, struct deleg_range range, struct deleg_range changed);
 /* Record a truncation by this node, after which the pages that it has announced may no longer be
  * exclusive. */
 void exclusive_note_truncated_locked(struct opened *o);

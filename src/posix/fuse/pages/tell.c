@@ -139,7 +139,6 @@ writeback_tells_wake_locked(const struct opened *o)
 void
 writeback_tell_end(struct node *n, struct writeback_tell *tell)
 {
-	const struct deleg_range range = tell->range;
 	struct tells *all;
 	int rc;
 
@@ -147,8 +146,8 @@ writeback_tell_end(struct node *n, struct writeback_tell *tell)
 		return;
 	all = tells_of(n->opened);
 	earlier_writes_outlast(n, tell);
-	rc = tell->event == PAGES_STORED ? exclusive_announce(n, range)
-					 : dfs_obj_tell(n->obj, tell->event, range);
+	rc = tell->event == PAGES_STORED ? exclusive_announce(n, tell->range, tell->changed)
+					 : dfs_obj_tell(n->obj, tell->event, tell->changed);
 	node_lock(n);
 	all->rc = all->rc ?: rc;
 	list_del(&tell->link);

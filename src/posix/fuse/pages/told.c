@@ -27,6 +27,7 @@ struct told {
 	struct list followed;        /* struct followed_write */
 	uint64_t seen_epoch;         /* for the next of them */
 	uint64_t grown_to, grown_ns; /* the size after another node's change, and when asked */
+	uint64_t loaded_end;         /* of all data that loads have given the kernel */
 	bool growing;                /* a job gives that to the kernel */
 };
 
@@ -323,6 +324,16 @@ told_note_load(struct opened *o)
 	told_of(o)->nr = 0;
 }
 
+void
+told_note_loaded(struct node *n, uint64_t end)
+{
+	struct told *told = told_of(n->opened);
+
+	node_lock(n);
+	told->loaded_end = MAX(told->loaded_end, end);
+	node_unlock(n);
+}
+
 /* The kernel makes a page dirty when it pins it for a transfer, so a file without any writeback
  * after a flush has no such page. The flush may wait for other nodes, and so is a job. */
 static void
@@ -390,38 +401,78 @@ told_note_seen(struct node *n, bool is_read)
 }
 
 static void
-change_follow(struct node *n, struct followed_write write, enum pages_event event,
-	      bool is_elsewhere)
+follow_begin(struct node *n, struct followed_write *write)
+{
+	list_init(&write->link);
+	node_lock(n);
+	write->seen_epoch = told_of(n->opened)->seen_epoch;
+	write->tenure = mapping_tenure_locked(n);
+	if (write->tenure != 0)
+		list_push_back(&told_of(n->opened)->followed, &write->link);
+	node_unlock(n);
+}
+
+static void
+follow_end(struct node *n, struct followed_write *write)
+{
+	node_lock(n);
+	list_del(&write->link);
+	node_unlock(n);
+}
+
+/* The kernel holds a file's writebacks back while it truncates it. Two nodes that set one size at
+ * once would therefore wait for each other's dirty last page, although that does not change. */
+static bool
+cuts_no_cached_byte(struct node *n, struct deleg_range range)
+{
+	const struct opened *o = n->opened;
+	bool is_beyond;
+
+	node_lock(n);
+	is_beyond = range.end == UINT64_MAX && !n->size.is_inherited &&
+		    range.off >= MAX(n->size.most, n->size.coming) &&
+		    range.off >= told_of(o)->loaded_end && !has_page_io_locked(o, PAGE_IO_LOAD) &&
+		    !has_page_io_locked(o, PAGE_IO_CACHED);
+	node_unlock(n);
+	return is_beyond;
+}
+
+static void
+change_follow(struct node *n, struct followed_write write, bool is_elsewhere)
 {
 	const struct deleg_range range = write.range;
 
 	mapping_note_change(n);
 	if (!mapping_has_pages(n->opened))
 		return;
-	list_init(&write.link);
-	node_lock(n);
-	write.seen_epoch = told_of(n->opened)->seen_epoch;
-	write.tenure = mapping_tenure_locked(n);
-	if (event == PAGES_WRITTEN && write.tenure != 0)
-		list_push_back(&told_of(n->opened)->followed, &write.link);
-	node_unlock(n);
+	follow_begin(n, &write);
 	if (range.end == UINT64_MAX)
 		interest_cut(n, range.off);
 	if (is_idle(n, is_elsewhere && range.end > n->size.least) ||
-	    pages_drop_range(n, range.off, range.end) != 0)
+	    (!cuts_no_cached_byte(n, range) && pages_drop_range(n, range.off, range.end) != 0))
 		pages_discard(n);
 	else if (range.end > n->size.least)
 		size_follow(n, false);
-	node_lock(n);
-	list_del(&write.link);
-	node_unlock(n);
+	follow_end(n, &write);
+}
+
+static bool
+take_follow(struct node *n, struct followed_write take)
+{
+	bool was_dirty;
+
+	follow_begin(n, &take);
+	was_dirty = exclusive_give_up(n, take.range);
+	follow_end(n, &take);
+	return was_dirty;
 }
 
 bool
 pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number,
 	      bool is_exact)
 {
-	const enum pages_event event = number % PAGES_EVENT_NR;
+	const struct followed_write news = {
+	    .event = number % PAGES_EVENT_NR, .range = range, .is_exact = is_exact};
 	struct node *n = node_by_oid(vol, file);
 	bool was_dirty = false;
 
@@ -430,13 +481,13 @@ pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t 
 	if (n->opened != NULL && node_open(n) == 0) {
 		const bool is_elsewhere = interest_hear(n, range);
 
-		exclusive_hear(n, range, number);
-		if (event != PAGES_TAKEN)
-			change_follow(n,
-				      (struct followed_write){.range = range, .is_exact = is_exact},
-				      event, is_elsewhere);
+		exclusive_hear(
+		    n, news.event == PAGES_STORED ? deleg_range_pages(range, getpagesize()) : range,
+		    number);
+		if (news.event == PAGES_TAKEN)
+			was_dirty = take_follow(n, news);
 		else
-			was_dirty = exclusive_give_up(n, range);
+			change_follow(n, news, is_elsewhere);
 		node_close(n);
 	}
 	node_forget(n, 1);

@@ -17,6 +17,7 @@
 #include "posix/fuse/pages/interest.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/range_set.h"
 #include "posix/fuse/serve/serve.h"
 #include "posix/fuse/session.h"
 
@@ -30,8 +31,9 @@ struct writeback {
 	/* Of the page delegation after the kernel has sent the pages. Only the followed writes of
 	 * this tenure had not returned by then. */
 	uint64_t tenure;
-	bool yields;        /* to every byte that another node has changed */
-	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
+	bool yields;           /* to the changes of other nodes that have yet to tell */
+	struct range_set told; /* the bytes that those which are telling may have changed */
+	off_t conflict_off;    /* of the first page that cannot be stored, or -1 */
 };
 
 /* Under the node's lock. */
@@ -106,6 +108,7 @@ load_begin(struct node *n, struct page_io *load)
 int
 load_record(struct node *n, const struct page_io *load, const char *data, size_t len)
 {
+	told_note_loaded(n, load->off + len);
 	if (!load->recorded)
 		return 0;
 	told_note_seen(n, true);
@@ -289,8 +292,9 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 		    list_entry(pos, const struct followed_write, link);
 		const struct deleg_range range = write->range;
 
-		if (write->tenure != w->tenure || range.off < w->off + skip ||
-		    range.end > w->off + skip + getpagesize() || n->opened->bypass.library_nr > 0)
+		if (write->event != PAGES_WRITTEN || write->tenure != w->tenure ||
+		    range.off < w->off + skip || range.end > w->off + skip + getpagesize() ||
+		    n->opened->bypass.library_nr > 0)
 			continue;
 		for (size_t i = skip; i < end; i++)
 			if (range.off <= w->off + i && w->off + i < range.end &&
@@ -361,33 +365,51 @@ may_lack_write(const struct node *n, off_t off, size_t len)
 }
 
 /*
- * dfuse drops pages for a new size when the program has gone on, so such a writeback can meet a
- * later write that has yet to tell. Under the page delegation, any change of these pages that had
- * returned would have dropped them, so the bytes of other nodes may count as later than the stores.
- * Other writebacks do not assume that, because the write of a node that has died never tells.
+ * dfuse drops pages for another node's news, and for a new size when the program has gone on. Such
+ * a writeback can meet a later write that has yet to tell. Under the page delegation, any change of
+ * these pages that had returned would have dropped them, so such bytes may count as later than the
+ * stores. Other writebacks do not assume that, because the write of a node that has died never
+ * tells.
  */
 static bool
-must_yield_locked(const struct writeback *w)
+must_yield_locked(struct writeback *w)
 {
-	const struct deleg_range own = {w->off, w->off + w->size};
+	const struct deleg_range own = {w->off, w->off + w->bytes};
 	const struct opened *o = w->handle->node->opened;
+	bool is_caused = drops_late_locked(o);
 	const struct list *pos;
 
-	list_for_each (pos, followed_writes_locked(o))
-		if (deleg_ranges_meet(list_entry(pos, const struct followed_write, link)->range,
-				      own))
-			return false;
-	return drops_late_locked(o) && w->tenure != 0 &&
-	       mapping_is_covered_since(o, request_began_ns()) && !conflicts_of(o)->has_failed &&
-	       o->bypass.library_nr == 0;
+	list_for_each (pos, followed_writes_locked(o)) {
+		const struct followed_write *write =
+		    list_entry(pos, const struct followed_write, link);
+
+		if (!deleg_ranges_meet(write->range, own))
+			continue;
+		is_caused = true;
+		if (write->event != PAGES_TAKEN)
+			range_set_add(&w->told, write->range);
+	}
+	return is_caused && w->tenure != 0 && mapping_is_covered_since(o, request_began_ns()) &&
+	       !conflicts_of(o)->has_failed && o->bypass.library_nr == 0;
 }
 
 static void
-changed_bytes_forget(struct writeback *w, size_t len)
+untold_changes_prefer(struct writeback *w, size_t len)
 {
 	for (size_t i = 0; i < len; i++)
-		if (w->stored[i] != w->originals[i])
+		if (w->stored[i] != w->originals[i] &&
+		    !range_set_meets(&w->told, (struct deleg_range){w->off + i, w->off + i + 1}))
 			w->originals[i] = w->pages[i];
+}
+
+/* A merge that yields writes only over original bytes. What is left of the stores is to replace the
+ * bytes that were just read. */
+static void
+originals_advance(struct writeback *w, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		if (w->pages[i] != w->originals[i])
+			w->originals[i] = w->stored[i];
 }
 
 /* A page with a conflict keeps its record, and nothing of it is stored. */
@@ -403,7 +425,7 @@ changes_store(struct writeback *w, size_t len, bool *known)
 			overwritten_forget(w, skip, MIN(len, skip + page_bytes));
 	}
 	if (rc == 0 && w->yields)
-		changed_bytes_forget(w, len);
+		untold_changes_prefer(w, len);
 	if (rc == 0)
 		unseen_writes_prefer(w, len);
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
@@ -414,6 +436,8 @@ changes_store(struct writeback *w, size_t len, bool *known)
 		if (w->conflict_off < 0)
 			w->conflict_off = w->off + (off_t)skip;
 	}
+	if (rc == 0 && w->yields)
+		originals_advance(w, len);
 	if (rc == 0)
 		rc = dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len, w->mark,
 				       w->yields);
@@ -510,6 +534,38 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	if (rc == EAGAIN)
 		return differences_store(h, data, size, len, off, mark);
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
+}
+
+/* Return the span of the bytes of one page that differ from its original. It is all of them if none
+ * does, or if the copy of the original is gone. */
+static struct deleg_range
+page_changes(const struct node *n, const char *data, size_t len, off_t off)
+{
+	CLEANUP(freep)
+	char *original = malloc(getpagesize());
+	size_t first = 0, end = len;
+
+	if (original == NULL || !original_read(original_find(n, off), original) ||
+	    memcmp(data, original, len) == 0)
+		return (struct deleg_range){off, off + len};
+	while (data[first] == original[first])
+		first++;
+	while (data[end - 1] == original[end - 1])
+		end--;
+	return (struct deleg_range){off + first, off + end};
+}
+
+/* Below level 11, the servers and other nodes take the range for whole pages. */
+struct deleg_range
+writeback_changes(const struct node *n, const char *data, size_t size, off_t off)
+{
+	const size_t last = size > 0 ? (size - 1) / getpagesize() * getpagesize() : 0;
+
+	if (size == 0 || !dfs_ranges_are_possible(n->obj))
+		return (struct deleg_range){off, off + size};
+	return (struct deleg_range){
+	    page_changes(n, data, MIN(size, getpagesize()), off).off,
+	    page_changes(n, data + last, size - last, off + (off_t)last).end};
 }
 
 void

@@ -14,6 +14,7 @@
 enum {
 	TAKES_MAX = 64,            /* without a store, after which an extent is shared again */
 	LAST_TAKE_BYTES = 1 << 20, /* the last of them takes a whole extent of up to this size */
+	SMALLEST_PAGE_BYTES = 4096,
 };
 
 /* A TELL or a TAKE, while its handler runs. */
@@ -221,7 +222,7 @@ change_tell(struct call *c, struct deleg_range range)
 		r->exclusive = r->exclusive ?: calloc(1, sizeof(*r->exclusive));
 		if (r->exclusive == NULL)
 			return -DER_NOMEM;
-		exclusive_add(r->exclusive, range);
+		exclusive_add(r->exclusive, deleg_range_pages(range, SMALLEST_PAGE_BYTES));
 		r->domain->has_exclusive = true;
 		rc = delegs_recall(c, false);
 	} else if (r != NULL && r->exclusive != NULL && range.end == UINT64_MAX) {

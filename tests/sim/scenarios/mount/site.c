@@ -266,6 +266,13 @@ peer_make_exclusive(uint32_t idx)
 }
 
 void
+peer_write_back(off_t off, const void *data, size_t len)
+{
+	peer_write_untold(off, data, len);
+	other_call(&(struct other_call){STORES, off, {.iov_len = len}, .is_peers = true});
+}
+
+void
 peer_store(off_t off, const void *data, size_t len)
 {
 	peer_map();

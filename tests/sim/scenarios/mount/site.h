@@ -69,6 +69,8 @@ void peer_stall(bool stalls);
 void peer_store(off_t off, const void *data, size_t len);
 /* As a mount does when it has written the page back. */
 void peer_make_exclusive(uint32_t idx);
+/* The same, for a page in which a mapping has changed these bytes. */
+void peer_write_back(off_t off, const void *data, size_t len);
 /* As a mount without a delegation does before its first load. */
 uint64_t peer_version(void);
 /* The highest end of a change that it has been told of. */

@@ -520,7 +520,7 @@ peer_hears_write_first(const struct io *write, struct task *writer)
 	peer_stall(true);
 	task_release(writer);
 	task_sleep(200 * MS);
-	CHECK(other_byte(30) == 's' && peer_heard_end() == write->off + write->len);
+	CHECK(other_byte(PAGE - 1) == 's' && peer_heard_end() == write->off + write->len);
 	peer_stall(false);
 	task_join(writer);
 	CHECK(sys_msync(write->file) == 0 && peer_heard_end() == PAGE);
@@ -535,7 +535,7 @@ direct_write_tells_before_writeback(const struct kernel_conf *conf)
 
 	peer_map();
 	writer = task_start_held(pwrite_run, &write, AT_REQUEST);
-	CHECK(mapped_store(f, 30, 's') == 0);
+	CHECK(mapped_store(f, PAGE - 1, 's') == 0);
 	peer_hears_write_first(&write, writer);
 }
 
@@ -547,7 +547,7 @@ direct_write_follows_told_writeback(const struct kernel_conf *conf)
 	struct task *writer;
 
 	peer_map();
-	CHECK(mapped_store(mapped(O_RDWR), 30, 's') == 0);
+	CHECK(mapped_store(mapped(O_RDWR), PAGE - 1, 's') == 0);
 	peer_stall(true);
 	writer = task_start(pwrite_run, &write);
 	task_sleep(200 * MS);
@@ -566,7 +566,7 @@ cached_write_tells_before_writeback(const struct kernel_conf *conf)
 	CHECK(mapped_load(write.file, 10) == FILL);
 	writer = task_start_held(pwrite_run, &write, AT_WRITE_COPIED);
 	other_write(20, "o", 1);
-	CHECK(mapped_store(write.file, 30, 's') == 0);
+	CHECK(mapped_store(write.file, PAGE - 1, 's') == 0);
 	peer_hears_write_first(&write, writer);
 }
 
@@ -630,6 +630,53 @@ write_beats_store_after_extension(const struct kernel_conf *conf)
 	CHECK(mapped_store(f, ARRAY_BYTES + 10, 's') == 0 &&
 	      mapped_store(f, ARRAY_BYTES + 11, 's') == 0);
 	write_beside_drop(f, ARRAY_BYTES + 10, dropper, 0);
+}
+
+/* The write has yet to tell when the news of another part of the page drops that. */
+static void
+write_beats_store_beside_news(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0 && mapped_store(f, 11, 's') == 0);
+	peer_write_untold(9, "ww", 2);
+	peer_write_back(2000, "p", 1);
+	CHECK(sys_msync(f) == 0 && other_byte(9) == 'w' && other_byte(10) == 'w');
+	CHECK(other_byte(11) == 's' && other_byte(2000) == 'p');
+}
+
+static void
+conflict_with_told_store_fails(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, 10, 's') == 0 && mapped_store(f, PAGE + 10, 's') == 0);
+	peer_write_back(10, "p", 1);
+	CHECK(other_byte(10) == 's');
+	peer_write_back(PAGE + 10, "pp", 2);
+	CHECK(sys_msync(f) == -EIO && other_byte(PAGE + 10) == 'p');
+}
+
+static void
+writeback_names_changed_bytes(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	peer_map();
+	CHECK(mapped_store(f, PAGE + 30, 's') == 0 && sys_msync(f) == 0);
+	CHECK(peer_heard_end() == PAGE + 31);
+}
+
+/* A truncation of this node would hold the writeback back, and with it the other node's call. */
+static void
+same_size_leaves_dirty_page(const struct kernel_conf *conf)
+{
+	struct file *f = mapped(O_RDWR);
+
+	CHECK(mapped_store(f, ARRAY_BYTES - 1, 's') == 0);
+	other_truncate(ARRAY_BYTES);
+	CHECK(other_byte(ARRAY_BYTES - 1) == FILL);
+	CHECK(sys_msync(f) == 0 && other_byte(ARRAY_BYTES - 1) == 's');
 }
 
 static void
@@ -843,6 +890,10 @@ const struct scene writeback_scenes[] = {
     SCENE(cached_write_tells_before_writeback, .fits = caches_writes),
     SCENE(write_beats_store_after_truncation, .fits = reaches_its_mount),
     SCENE(write_beats_store_after_extension),
+    SCENE(write_beats_store_beside_news),
+    SCENE(conflict_with_told_store_fails),
+    SCENE(writeback_names_changed_bytes),
+    SCENE(same_size_leaves_dirty_page),
     SCENE(store_follows_write_of_dead_node),
     SCENE(late_drop_keeps_store_after_outage, .fits = reaches_its_mount),
     SMALL_SCENE(writeback_undoes_no_small_truncation),
