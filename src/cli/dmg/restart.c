@@ -27,6 +27,7 @@
 #include "cli/dmg/dmg.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/os_clock.h"
+#include "toolkit/cmdline/units.h"
 
 #define RUN_ATTR_PREFIX ROLLING_RESTART_ATTR "_run_"
 
