@@ -274,7 +274,7 @@ cached_write_begin(const struct write_request *w)
 	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
 
 	if (w->io.is_reloaded)
-		originals_doubt(h->node, off, w->size);
+		write_doubt(h->node, off, w->size);
 	else if (rc == 0)
 		rc = cache_change_record(h, off, w->data, w->size);
 	return rc != 0 ? rc : zeroing_check_write(h->node, w->data, off, w->size);

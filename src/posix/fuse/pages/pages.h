@@ -209,6 +209,10 @@ int reload_note_locked(struct node *n, const struct page_io *load);
 void reloads_note_writer(struct node *n);
 /* May the cache have pages that lack the data of this write through it? */
 bool may_be_reloaded_locked(const struct opened *o, const struct page_io *write);
+/* Record such a write, in place of the new originals of its pages. */
+void write_doubt(struct node *n, off_t off, size_t size);
+/* Return the range of the last one. Writebacks of earlier ones have ended. */
+struct deleg_range doubted_write_get(struct node *n);
 /* Call before the answer to each write through the cache. */
 void reloads_forget_locked(struct opened *o);
 

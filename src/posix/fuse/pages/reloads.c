@@ -20,6 +20,7 @@ struct reloads {
 	uint64_t written_ns;     /* the end of that write */
 	bool has_asker; /* a thread has asked for the capabilities since the last of them */
 	pid_t asker;
+	struct deleg_range doubted; /* the last write that a page may lack */
 };
 
 static void
@@ -90,10 +91,30 @@ may_be_reloaded_locked(const struct opened *o, const struct page_io *write)
 }
 
 void
+write_doubt(struct node *n, off_t off, size_t size)
+{
+	node_lock(n);
+	reloads_of(n->opened)->doubted = (struct deleg_range){off, off + size};
+	node_unlock(n);
+	originals_doubt(n, off, size);
+}
+
+struct deleg_range
+doubted_write_get(struct node *n)
+{
+	struct deleg_range range;
+
+	node_lock(n);
+	range = reloads_of(n->opened)->doubted;
+	node_unlock(n);
+	return range;
+}
+
+void
 reloads_forget_locked(struct opened *o)
 {
 	struct reloads *r = reloads_of(o);
 
 	free(r->pages);
-	*r = (struct reloads){.written_ns = dfuse_now_ns()};
+	*r = (struct reloads){.written_ns = dfuse_now_ns(), .doubted = r->doubted};
 }

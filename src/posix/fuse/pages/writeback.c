@@ -364,6 +364,27 @@ may_lack_write(const struct node *n, off_t off, size_t len)
 	return false;
 }
 
+/* Only a data race could store into the bytes of a write that the page lacks. After such a store,
+ * the page therefore counts as one that has shown this node's write. */
+static void
+shown_write_adopt(struct writeback *w, size_t skip, size_t page_end)
+{
+	const struct deleg_range write = doubted_write_get(w->handle->node);
+	const uint64_t page_off = w->off + skip;
+	bool has_store = false;
+	size_t first, end;
+
+	if (!may_lack_write(w->handle->node, page_off, 1) ||
+	    !deleg_ranges_meet(write, (struct deleg_range){page_off, w->off + page_end}))
+		return;
+	first = MAX(write.off, page_off) - w->off;
+	end = MIN(write.end - w->off, page_end);
+	for (size_t i = first; i < end; i++)
+		has_store |= w->pages[i] != w->originals[i] && w->pages[i] != w->stored[i];
+	if (has_store)
+		memcpy(w->originals + first, w->stored + first, end - first);
+}
+
 /*
  * dfuse drops pages for another node's news, and for a new size when the program has gone on. Such
  * a writeback can meet a later write that has yet to tell. Under the page delegation, any change of
@@ -421,8 +442,10 @@ changes_store(struct writeback *w, size_t len, bool *known)
 
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
 		known[skip / page_bytes] = original_get(w, skip);
-		if (known[skip / page_bytes])
-			overwritten_forget(w, skip, MIN(len, skip + page_bytes));
+		if (!known[skip / page_bytes])
+			continue;
+		shown_write_adopt(w, skip, MIN(len, skip + page_bytes));
+		overwritten_forget(w, skip, MIN(len, skip + page_bytes));
 	}
 	if (rc == 0 && w->yields)
 		untold_changes_prefer(w, len);

@@ -157,6 +157,29 @@ reloaded_page_undoes_no_write(const struct kernel_conf *conf)
 	CHECK(other_byte(10) == 'w' && other_byte(20) == 'o' && other_byte(30) == 's');
 }
 
+/* The page is loaded before the writer's copy, but dfuse cannot tell. One of the stores puts back
+ * the byte that the write has replaced. */
+static void
+stores_beat_write_in_doubt(const struct kernel_conf *conf)
+{
+	struct io write = {mapped(O_RDWR), 10, "www", 3};
+	struct task *writer, *dropper;
+
+	CHECK(mapped_load(write.file, 10) == FILL && sys_pwrite(write.file, filled, 1, 10) == 1);
+	writer = task_start_held(pwrite_run, &write, AT_WRITE_START);
+	other_write(20, "o", 1);
+	CHECK(mapped_load(write.file, 20) == 'o');
+	task_sleep(20 * MS);
+	own_task_trap(AT_NOTIFICATION);
+	task_release(writer);
+	dropper = own_task_await();
+	CHECK(mapped_load(write.file, 10) == 'w');
+	CHECK(mapped_store(write.file, 10, FILL) == 0 && mapped_store(write.file, 11, 's') == 0);
+	task_finish(dropper, writer);
+	CHECK(sys_msync(write.file) == 0);
+	CHECK(other_byte(10) == FILL && other_byte(11) == 's' && other_byte(12) == 'w');
+}
+
 static void
 page_write_run(void *f)
 {
@@ -865,6 +888,7 @@ const struct scene writeback_scenes[] = {
     SCENE(direct_write_meets_dirty_page),
     SCENE(write_outlasts_its_page),
     SCENE(reloaded_page_undoes_no_write),
+    SCENE(stores_beat_write_in_doubt, .fits = caches_writes),
     SCENE(write_outlasts_its_new_page),
     SCENE(write_outlasts_a_silent_drop),
     SCENE(undisturbed_write_keeps_its_page),
