@@ -60,7 +60,10 @@ interrupt_test() { # lets its EXIT trap run, which may have to thaw a file syste
 	while kill -0 "$group" 2>/dev/null && ((SECONDS < give_up_at)); do sleep 0.1; done
 }
 end_group() { # what a test left in the background; daemons have sessions of their own
-	[ -z "$group" ] || kill -KILL -- "-$group" 2>/dev/null
+	local give_up_at=$((SECONDS + exit_trap_s))
+	if [ -n "$group" ] && kill -KILL -- "-$group" 2>/dev/null; then # a dying process keeps its ports
+		while pgrep -g "$group" -r D,R,S >/dev/null && ((SECONDS < give_up_at)); do sleep 0.05; done
+	fi
 	group=""
 }
 resume_engines() { engines 2>/dev/null | xargs -r kill -CONT; }
