@@ -282,7 +282,8 @@ defaults_of_9_0_0() { # a conversion keeps its ACLs, its snapshots without a use
 	as_writer() { on c1 setpriv --reuid=nobody --regid=root --clear-groups daos container "$1" tank plain "${@:2}"; }
 	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
 	ln -sfn "$old" "$work/installed"
-	PATH=$work/installed/bin:$PATH start_cluster 3
+	PATH=$work/installed/bin:$PATH
+	start_cluster 3
 	dmg pool create --size=600MiB tank
 	dmg pool set-prop tank self_heal:exclude
 	on c1 daos container create --type=POSIX --properties=rd_fac:0 tank plain
@@ -290,17 +291,18 @@ defaults_of_9_0_0() { # a conversion keeps its ACLs, its snapshots without a use
 	on c1 daos container create-snap tank plain --snap=backup.0123.old
 	stop_server s3
 	cp -a --sparse=always "$dir" "$dir.copy"
-	PATH=$work/installed/bin:$PATH launch s3 daos_server start
+	launch s3 daos_server start
 	eventually redundancy_is tank normal
 	with_mount c1 tank plain cp -r "$shared/small_tree" /srv/mnt/tree
 	stop_server s3
 	rm -r "$dir"
 	mv "$dir.copy" "$dir"
-	PATH=$work/installed/bin:$PATH launch s3 daos_server start
+	launch s3 daos_server start
 	eventually has_finding data_older
 	eventually redundancy_is tank normal
 
 	for node in s{1..3}; do stop_server "$node"; done
+	PATH=${PATH#*:}
 	for node in s{1..3}; do launch "$node" daos_server start; done
 	eventually says converted dmg system upgrade
 	replace_agent c1 "$prefix"
