@@ -59,6 +59,7 @@ ROWS = [
     ("a take leaves no time to use the page", EXCLUSIVE, "return until_ns > now_ns ?", "return false ?", "taken_page_gets_used_first"),
     ("a take leaves the page", EXCLUSIVE, "if (pages_store_and_drop(n, range) != 0)", "if (false)", "take_finds_store"),
     ("an idle node keeps its pages", TOLD, "if (told_nr < IDLE_TOLD_NR)", "if (true)", "idle_node_gives_up"),
+    ("a load waits for a size that waits for it", TOLD, "is_queued ? earlier.off + 1 : size", "size", "load_passes_steady_appenders"),
     ("an idle node drops pages that were stored into", TOLD, "mapping_write_back(n) == 0 && recent_writes(o)->written_back_ns == 0 &&",
      "mapping_write_back(n) == 0 &&", "storing_node_keeps_pages"),
     ("a writer keeps its first pages", TELL, "drops = write->kind == PAGE_IO_CACHED &&", "drops = false &&", "writer_keeps_no_first_pages"),

@@ -28,7 +28,8 @@ struct told {
 	uint64_t seen_epoch;         /* for the next of them */
 	uint64_t grown_to, grown_ns; /* the size after another node's change, and when asked */
 	uint64_t loaded_end;         /* of all data that loads have given the kernel */
-	bool growing;                /* a job gives that to the kernel */
+	bool growing;                /* a job gives grown_to to the kernel */
+	struct deleg_range growth;   /* from the kernel's size to the one that this job is at */
 };
 
 static void
@@ -226,9 +227,11 @@ growth_run(void *arg)
 	node_lock(n);
 	for (uint64_t applied_ns = 0; applied_ns != told->grown_ns;) {
 		applied_ns = told->grown_ns;
+		told->growth = (struct deleg_range){n->size.least, told->grown_to};
 		if (growth_apply_locked(n, told->grown_to, applied_ns) != 0)
 			break;
 	}
+	told->growth = (struct deleg_range){};
 	told->growing = false;
 	node_unlock(n);
 	job_wake(&told->growing);
@@ -250,6 +253,16 @@ last_page_is_loading_locked(const struct opened *o, uint64_t size)
 	return false;
 }
 
+/* The size may be due after an earlier one, whose job waits for all the pages that it adds. */
+static bool
+growth_needs_load_locked(const struct opened *o, uint64_t size)
+{
+	const struct deleg_range earlier = told_of(o)->growth;
+	const bool is_queued = earlier.off < earlier.end && earlier.end < size;
+
+	return last_page_is_loading_locked(o, is_queued ? earlier.off + 1 : size);
+}
+
 /* A mapping gets SIGBUS beyond the kernel's size, so it reads nothing wrong if that comes late. */
 static void
 growth_await_locked(struct node *n, uint64_t size, bool in_load)
@@ -259,10 +272,9 @@ growth_await_locked(struct node *n, uint64_t size, bool in_load)
 	struct told *told = told_of(o);
 
 	while (told->growing && raised_to_locked(o) < size) {
-		const bool is_beside = has_setter_locked(o) ||
-				       has_page_io_locked(o, PAGE_IO_CACHED) ||
-				       exclusive_is_taking_locked(o) ||
-				       (in_load && last_page_is_loading_locked(o, size));
+		const bool is_beside =
+		    has_setter_locked(o) || has_page_io_locked(o, PAGE_IO_CACHED) ||
+		    exclusive_is_taking_locked(o) || (in_load && growth_needs_load_locked(o, size));
 		const uint64_t wait_ns = is_beside ? GROWTH_BESIDE_MS * MS_NS : SECOND_NS;
 		const uint64_t waited_ns = dfuse_now_ns() - began_ns;
 		int rc;

@@ -101,6 +101,35 @@ idle_node_gives_up(const struct kernel_conf *conf)
 	CHECK(mapped_load(f, 0) == 'c');
 }
 
+static void
+steady_append_run(void *unused)
+{
+	for (int i = 0; i < 60; i++)
+		other_append(filled, PAGE / 2);
+}
+
+static void
+end_read_run(void *f)
+{
+	char byte;
+
+	CHECK(sys_pwrite(f, filled, 1, 0) == 1);
+	CHECK(sys_pread(f, &byte, 1, other_size() - 1) == 1 && byte == FILL);
+}
+
+/* A node that writes gives up its few pages when others extend the file. A load of the last page
+ * then gets the watch again, while the new size waits for that page. */
+static void
+load_passes_steady_appenders(const struct kernel_conf *conf)
+{
+	struct task *first = task_start(steady_append_run, NULL);
+	struct task *second = task_start(steady_append_run, NULL);
+	struct file *f = sys_open(O_RDWR);
+
+	while (!task_has_ended(first) || !task_has_ended(second))
+		CHECK(task_ends_within(task_start(end_read_run, f), 900 * MS));
+}
+
 /* A transfer may have pinned the page. */
 static void
 storing_node_keeps_pages(const struct kernel_conf *conf)
@@ -511,6 +540,7 @@ const struct scene mapping_scenes[] = {
     SCENE(new_range_is_followed),
     SCENE(extension_follows_truncation),
     SCENE(idle_node_gives_up),
+    SCENE(load_passes_steady_appenders, .delay_percent = 20),
     SCENE(storing_node_keeps_pages),
     SCENE(writer_keeps_no_first_pages),
     SCENE(unlock_stores_pages),
