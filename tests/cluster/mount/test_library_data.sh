@@ -109,8 +109,8 @@ library_killed_with_local_lock() {
 
 # The job hangs in a write, and is killed. Its mount is paused while the rank returns, so the next job comes first.
 # The cut needs the ranks of the directory, the delegations and the first chunk, so at least one of four ranks is left.
-library_killed_in_outage() {
-	local rank job cut_nr=0
+library_killed_in_outage() { # the next job finds a beginning of the write, also before dfuse has looked at the file
+	local rank job
 	mount_killer outage
 	mkfifo step
 	for rank in 0 1 2 3; do
@@ -127,15 +127,9 @@ library_killed_in_outage() {
 		whole tank
 		cp next/saved found
 		kill -CONT $dfuse
-		if [ "$(tr -cd '\0' <found | wc -c)" != 0 ]; then
-			eventually grep "killed while it wrote 'saved'" killer.log
-			: >killer.log
-		elif [ "$(tr -cd k <found | wc -c)" != 0 ]; then
-			cut_nr=$((cut_nr + 1))
-			break
-		fi
+		[[ $(tr -d k <found | wc -c) = 1000 && $(head -c 1000 found | tr -d a | wc -c) = 0 ]]
+		cmp found killer/saved
 	done
-	[ $cut_nr != 0 ]
 	unmount "$work/killer"
 	unmount "$work/next"
 }
