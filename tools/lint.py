@@ -209,6 +209,9 @@ def commands(files: list[str], build: Path, analyzer: bool, sourced: bool) -> li
     for path in map(Path, typed):
         by_folder.setdefault("" if path.with_name("__init__.py").exists() else str(path.parent), []).append(str(path))
     result += [[*MYPY, *names] for names in by_folder.values()]
+    installed = [name for name in typed if name.startswith("src/client/pydaos/pydaos/")]
+    if installed:  # users import these with their own Python
+        result.append([*MYPY, "--python-version=3.9", *installed])
     result += [["shellcheck", "--format=gcc", *([] if sourced else SHELLCHECK_ALONE), name] for name in shell]
     return result
 

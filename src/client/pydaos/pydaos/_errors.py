@@ -1,4 +1,6 @@
 """The package's exceptions."""
+from __future__ import annotations
+
 from typing import Any
 
 from . import _native
