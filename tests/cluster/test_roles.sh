@@ -9,7 +9,7 @@ setup() { :; }
 
 ram='{class: ram, scm_mount: /srv/daos0}'
 all='bdev_roles: [wal, meta, data]'
-files_on() { head -c 4096 "$1" | grep -aoE '\.[0-9]\.(wal|heap|data)' | sort | xargs; } # by the label of a device
+files_on() { head -c 8192 "$1" | grep -aoE '\.[0-9]\.(wal|heap|data)' | sort | xargs; } # by the label of a device
 restart() {
 	start_server srv1
 	eventually joined srv1 1
