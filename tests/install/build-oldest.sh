@@ -17,7 +17,7 @@ export PATH=$old/bin:$PATH CPATH=$old/include PKG_CONFIG_LIBDIR=$build/system
 # After "meson configure", the oldest ninja may miss the change of the prefix, because it compares whole seconds.
 again=()
 [ ! -f "$build/build.ninja" ] || again=(--reconfigure)
-CC="ccache $(uname -m)-conda-linux-gnu-gcc" LDFLAGS="-Wl,-rpath,$old/lib -Wl,-rpath-link,$old/lib:$build/system" \
+CC="ccache gcc --sysroot=$old/$(uname -m)-conda-linux-gnu/sysroot" LDFLAGS="-L$old/lib -Wl,-rpath,$old/lib -Wl,-rpath-link,$old/lib:$build/system" \
 	meson setup "${again[@]}" "$build" "$root" --prefix="$prefix" -Dserver=false -Dtests=false -Dwerror=false -Dlibfabric=enabled -Dverbs=disabled -Doptimization=0
 ninja -C "$build" -j "$(nproc)" -k 0
 meson install -C "$build" --quiet
