@@ -451,6 +451,19 @@ is_short_of_room(struct site *s)
 	return whole.rebuild_rc == -DER_NOSPACE;
 }
 
+/* Let 20 ms pass without a write. Only writers may take a target below their reserve. */
+static void
+copies_leave_reserve(struct site *s, uint32_t server_nr)
+{
+	uint64_t least[server_nr];
+
+	for (uint32_t n = 0; n < server_nr; n++)
+		least[n] = MIN(space_of(s, n).nvme_free, BLOB_BYTES * 2ull);
+	site_pass_ms(s, 20);
+	for (uint32_t n = 0; n < server_nr; n++)
+		SC_CHECK(space_of(s, n).nvme_free >= least[n] && least[n] >= BLOB_BYTES);
+}
+
 /* A drain does not fit, and a program writes meanwhile. The drain fails, also as the last
  * batch of a replacement. If it gives the pool a new layout, it waits between two batches. */
 void
@@ -481,10 +494,8 @@ scene_drain_overflows(uint64_t seed)
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, drained, true, 10 * SC_SEC));
 	for (uint32_t ms = 0; !is_short_of_room(s); ms += 20) {
 		SC_CHECK(ms < 120000);
-		for (uint32_t n = 0; n < server_nr; n++)
-			SC_CHECK(space_of(s, n).nvme_free >= BLOB_BYTES * 2ull);
 		SC_CHECK(kind != PLAIN || fullest_pct(s) <= 93); /* half of what was free */
-		site_pass_ms(s, 20);
+		copies_leave_reserve(s, server_nr);
 		if (ms % 500 == 0)
 			site_stir(s);
 	}
