@@ -153,7 +153,7 @@ limit_s=900 # for one test; it only ends a test that hangs
 [ "${DAOS_TEST_LONG:-0}" = 0 ] || limit_s=3600
 
 files_in_order() { # the longest begin first, so that none of them runs alone at the end
-	local longest=(contract operations concurrent upgrade interception rebuild programs quotas takeover s3_site)
+	local longest=(conversion contract operations concurrent upgrade python interception rebuild programs quotas takeover s3_site)
 	printf '%s\n' "${longest[@]}" "$selected" | awk '!seen[$1]++ { print $1 }' | grep -xF "$(cut -d ' ' -f 1 <<<"$selected")"
 }
 
