@@ -14,6 +14,7 @@
 #include <daos_prop.h>
 
 #include "drives.h"
+#include "net/rpc/wire.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
@@ -48,14 +49,20 @@ struct world {
 	bool is_folding;  /* since it was last cleared */
 };
 
+/* A packet can hold several requests. */
 static void
 message_note(const struct sim_net_msg *msg, void *sc)
 {
 	struct world *w = container_of(sc, struct world, sc);
+	struct wire_frame f;
+	struct wire_pkt pkt;
+	bool known;
 
-	if (msg->event != SIM_NET_SENT)
+	if (msg->event != SIM_NET_SENT || wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
 		return;
-	w->read_nr += sc_msg_has(msg, OPC_EC_READ, 0) || sc_msg_has(msg, OPC_OBJ_FETCH, 0);
+	while (wire_frame_next(&pkt, &f, &known) == 1)
+		w->read_nr += f.type == WIRE_REQUEST &&
+			      (f.opc_status == OPC_EC_READ || f.opc_status == OPC_OBJ_FETCH);
 	w->is_folding |= sc_msg_has(msg, OPC_EC_HOLD, 0);
 }
 
