@@ -313,10 +313,14 @@ old_storage_and_backup() {
 	rm -r "$sys/storage/engine1"
 	cp -a before/engine1 "$sys/storage"
 	serve
+	# Accepting beside another absent rank would give up redundant data, and such a rank may still be recorded as joined.
+	serve_agent
+	mount_it rp2
+	here tar -C "$work/m" -c . | wc -c
+	unmount_it
 	accepted() { ranks_are joined || { dmg system accept-storage --ranks=1 && false; }; }
 	eventually accepted
 	eventually redundancy_is tank normal
-	serve_agent
 	here daos container set-prop tank plain status:HEALTHY # it has no redundancy, and may have lost writes
 	stop_agent
 	is_converted
