@@ -487,6 +487,7 @@ pinned_seeds = {
   'parity-of-superseded-attempt': [test_sim_pairs, three_faults, '0xa0'],
   'first-parity-of-dropped-attempt': [test_sim_pairs, ['third-lost', 'cut-off', 'disk-lost'], '7'],
   'copy-had-no-turn': [test_sim_pairs, three_faults, '0xa8'],
+  'replica-missing-in-older-copy': [test_sim_pairs, three_faults, '0xaa'],
   'diverged-source-without-records': [test_sim_pairs, three_faults, '0x38'],
   'member-goes-during-failed-write': [test_sim_pairs, three_faults, '0x16'],
   'mixed-after-renumbering': [test_sim_pairs, three_faults, '0x31'],

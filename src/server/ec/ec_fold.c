@@ -11,6 +11,7 @@
 
 #include <sys/param.h>
 
+#include "base/code_probe.h"
 #include "base/invariant.h"
 
 enum { READS_MAX = 256 }; /* of overwritten extents; with more, whole cells are cheaper */
@@ -141,6 +142,62 @@ changes_load(const struct ec_group *g, const struct ec_key *key, const struct ec
 	return rc;
 }
 
+/* Return the data members of the replicas from before a rollback to older copies. */
+static uint32_t
+members_of_older_replicas(const struct ec_group *g, const struct ec_state *st)
+{
+	uint32_t mask = 0, member;
+
+	for (const struct vos_part *part = st->part; part < st->part + st->nr; part++) {
+		daos_recx_t left = part->recx, recx;
+
+		while (!part->hole && part->epoch <= g->older_to &&
+		       ec_next_cell(&g->l, &left, &member, &recx))
+			mask |= 1u << member;
+	}
+	return mask;
+}
+
+/*
+ * Older copies can be of different times, so a data member may lack a write that this member has,
+ * or the reverse. Decoding uses the data members' cells, so they replace what this member has
+ * assembled. The step becomes EC_STEP_NONE if a member cannot give records that may differ.
+ */
+static int co_fn
+present_cells_load(const struct ec_group *g, const struct ec_key *key, const struct ec_plan *p,
+		   const struct cells *c, struct ec_fold *f)
+{
+	const uint32_t doubtful = members_of_older_replicas(g, &p->st);
+	struct ec_gather x = gather_of(g, key, p->stripe, c, f->epoch, &p->now);
+	CLEANUP(cells_fini)
+	struct cells now = {.width = c->width, .rec_size = c->rec_size};
+	uint32_t failed;
+	int rc;
+
+	if (doubtful == 0 && (p->st.parity == 0 || p->st.parity > g->older_to))
+		return 0;
+	rc = cells_alloc(&g->l, &now);
+	if (rc != 0)
+		return rc;
+	rc = ec_ask(&x, (1u << g->l.k) - 1, now.cell, &failed);
+	if (failed != (x.lost | x.missing))
+		return rc;
+	if (x.missing != 0 || (x.lost & doubtful) != 0) {
+		f->step = EC_STEP_NONE;
+		return 0;
+	}
+	for (uint32_t m = 0; m < g->l.k; m++) {
+		const uint64_t bytes = c->width * c->rec_size;
+
+		if ((failed & 1u << m) != 0)
+			continue;
+		CODE_PROBE("replica-missing-in-older-copy",
+			   memcmp(c->cell[m], now.cell[m], bytes) != 0);
+		memcpy(c->cell[m], now.cell[m], bytes);
+	}
+	return 0;
+}
+
 static void
 punch_add(struct ec_fold *f, daos_recx_t recx)
 {
@@ -226,7 +283,9 @@ fold_anew(const struct ec_group *g, const struct ec_key *key, const struct ec_pl
 	if (f->step == EC_STEP_UNFOLD)
 		return unfold_encode(g, p, &c, f);
 	rc = changes_load(g, key, p, f->epoch, &c);
-	return rc != 0 ? rc : fold_encode(g, &p->now, &c, f);
+	if (rc == 0)
+		rc = present_cells_load(g, key, p, &c, f);
+	return rc != 0 || f->step == EC_STEP_NONE ? rc : fold_encode(g, &p->now, &c, f);
 }
 
 int co_fn
@@ -415,6 +474,8 @@ fold_fill(const struct ec_group *g, const struct ec_key *key, const struct ec_pl
 
 	if (rc == -DER_NONEXIST)
 		rc = fold_anew(g, key, p, f);
+	if (f->step == EC_STEP_NONE)
+		return rc;
 	f->gives_back = ec_plan_gives_back(g, p);
 	/* The unchanged cells are pinned already, but perhaps not durable. A member that comes back
 	 * relies on having what a fold has encoded (EC_ORIGIN_AGGREGATION). */
