@@ -160,7 +160,7 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 
 	crashes_watch(&d->conf);
 	reserves_begin(d);
-	if (d->conf.keeper && (d->keeper = keeper_fork(&d->conf)) == 0)
+	if (d->conf.keeper && (d->keeper = keeper_fork(&d->conf, NULL)) == 0)
 		user_tell(d, "the limits of this process allow no keeper, so a crash of dfuse ends "
 			     "the mount");
 	supervision_sessions_begin();

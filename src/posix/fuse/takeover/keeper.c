@@ -240,7 +240,7 @@ threads_await(pid_t parent)
 }
 
 static bool
-is_needed(bool hard)
+is_needed(bool hard, bool is_planned)
 {
 	struct state *state = state_get();
 	struct pollfd unmounted = {.fd = state->device_fd};
@@ -248,6 +248,8 @@ is_needed(bool hard)
 
 	if (state->keeper != getpid() || state->ending || state->init.in.len == 0)
 		return false;
+	if (is_planned)
+		return poll(&unmounted, 1, 0) <= 0;
 	if (state->failure_nr++ == 0)
 		state->failing_ns = dfuse_now_ns();
 	else if (supervisor_takes_over())
@@ -271,27 +273,30 @@ program_choose(void)
 
 /* parent 0: it has ended already. */
 static void
-keep(pid_t parent, bool hard)
+keep(pid_t parent, bool hard, const char *planned)
 {
+	const char *program = NULL;
 	pid_t next = 0;
 
 	while (next == 0) {
 		if (parent != 0)
 			death_await(parent);
 		threads_await(parent);
-		if (!is_needed(hard))
+		if (!is_needed(hard, planned != NULL))
 			return;
+		program = planned != NULL ? planned : program_choose();
+		planned = NULL;
 		parent = getpid();
 		next = fork();
 	}
 	state_get()->keeper = next > 0 ? next : 0;
 	if (state_get()->replace_unique == 0) /* dfuse may have died during a trial */
 		state_get()->version = STATE_VERSION;
-	successor_exec(program_choose(), ROLE_SUCCESSOR);
+	successor_exec(program, ROLE_SUCCESSOR);
 }
 
 pid_t
-keeper_fork(const struct dfuse_conf *conf)
+keeper_fork(const struct dfuse_conf *conf, const char *planned)
 {
 	pid_t parent = getpid(), pid = state_fd() >= 0 ? fork() : -1;
 
@@ -304,7 +309,7 @@ keeper_fork(const struct dfuse_conf *conf)
 	}
 	holds_map();
 	descriptors_limit(true);
-	keep(parent, conf->hard);
+	keep(parent, conf->hard, planned);
 	_exit(1);
 }
 
@@ -315,7 +320,7 @@ keeper_become(const struct dfuse_conf *conf)
 	descriptors_limit(true);
 	state_get()->keeper = getpid();
 	state_get()->failure_nr = 0;
-	keep(0, conf->hard);
+	keep(0, conf->hard, NULL);
 }
 
 void

@@ -399,7 +399,7 @@ replace_finish(struct dfuse *d)
 		supervisor_takes_over();
 		_exit(0);
 	}
-	keeper = keeper_fork(&d->conf);
+	keeper = keeper_fork(&d->conf, NULL);
 	if (keeper != 0)
 		keeper_appoint(keeper);
 	state_get()->clean = keeper != 0;
@@ -407,6 +407,8 @@ replace_finish(struct dfuse *d)
 		poll(NULL, 0, 1);
 	if (d->notice_nr == 0)
 		successor_exec(state_get()->next_program, ROLE_SUCCESSOR);
+	else if ((keeper = keeper_fork(&d->conf, state_get()->next_program)) != 0)
+		keeper_appoint(keeper);
 	_exit(1);
 }
 

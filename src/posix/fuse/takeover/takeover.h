@@ -109,8 +109,9 @@ void crashes_watch(const struct dfuse_conf *conf);
 /* Create the state, or attach it and set conf->role. Call it first in main(). Returns 0, or 1 after
  * printing the error. */
 int takeover_init(int argc, char **argv, struct dfuse_conf *conf);
-/* Fork a keeper, which acts once it is appointed. Only the main thread may. 0: that has failed. */
-pid_t keeper_fork(const struct dfuse_conf *conf);
+/* Fork a keeper, which acts once it is appointed. Only the main thread may. 0: that has failed.
+ * With `planned`, dfuse is about to exit: the keeper counts no failure, and runs that program. */
+pid_t keeper_fork(const struct dfuse_conf *conf, const char *planned);
 /* Show this name and the mount point as the process's command line. */
 void title_set(const char *name);
 /* End the former keeper. pid may be 0. */
