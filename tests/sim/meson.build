@@ -506,7 +506,6 @@ pinned_seeds = {
   'health-meets-removed-rank': [test_sim_heal, ['removed-ranks'], '1'],
   'quota-sure-between-batches': [test_sim_storm, cheap_mixed + ['quotas,rebuild,broken-minority,full-pool'], '2'],
   'model-meets-earlier-state': [test_sim_storm, cheap_mixed + ['delayed-names,deaths'], '3'],
-  'truncation-passes-abandoned-hold': [test_sim_storm, ['--load', 'mixed'], '0x131'],
   'long-history-listed': [test_sim_storm, ['--load', 'snapshots'], '0x8840ee9231b6'],
   'hung-log-given-up': [test_sim_storm, ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots'], '0x456'],
 }

@@ -13,7 +13,6 @@
 
 #include <daos_errno.h>
 
-#include "base/code_probe.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "cluster/map/ec_layout.h"
@@ -435,10 +434,8 @@ static bool
 awaits_snapshot(struct obj_svc *svc, const struct cont_shard *cont)
 {
 	const uint64_t asked_ns = cont_snaps_asked_ns(cont);
-	const bool is_recent = xs_now_ns(svc->xs) - asked_ns < SNAPSHOT_WAIT_MS * MS_NS;
 
-	CODE_PROBE("truncation-passes-abandoned-hold", asked_ns != 0 && !is_recent);
-	return asked_ns != 0 && is_recent;
+	return asked_ns != 0 && xs_now_ns(svc->xs) - asked_ns < SNAPSHOT_WAIT_MS * MS_NS;
 }
 
 int co_fn

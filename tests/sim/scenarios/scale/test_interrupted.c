@@ -6,6 +6,7 @@
  * A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
  */
 #include "array_site.h"
+#include "server/cont/cont_snaps.h"
 
 enum fault {
 	KILL_CLIENT = 1,
@@ -144,6 +145,43 @@ rolled_back(uint64_t seed)
 {
 	truncate_all(seed, KILL_CLIENT | KILL_LEADER | ROLL_BACK);
 	truncate_all(seed, KILL_CLIENT | KILL_OTHER | ROLL_BACK);
+}
+
+/* The first step of a snapshot, on a target's xstream. */
+static int co_fn
+snapshot_begin(void *target)
+{
+	struct target *t = target;
+	const struct st_pool *pool = NULL;
+
+	for (uint32_t i = 0; pool == NULL; i++)
+		if (site.sc.nodes[i].engine->mgmt != NULL)
+			pool = state_pool_by_name(site.sc.nodes[i].engine->mgmt->st, "tank");
+	return cont_snaps_hold(&t->conts, pool->uuid, state_cont_by_label(pool, "home")->uuid, 1,
+			       1);
+}
+
+/* The service's leader has failed during a snapshot, whose hold stays for a minute. */
+static void
+snapshot_abandoned(uint64_t seed)
+{
+	uint64_t began_ns, took_ns;
+
+	site_open(seed, 0);
+	array_open(seed % 2 == 0 ? OC_EC_2P1GX : OC_RP_2GX, CHUNK, 0);
+	SC_RC(fill(site.other, 0, OLD));
+	began_ns = sim_now_ns(site.sc.sim);
+	for (uint32_t i = 0; i < 2 * ENGINE_NR; i++) {
+		struct target *t = &site.sc.nodes[i / 2].engine->targets[i % 2];
+
+		SC_RC(xs_call(t->xs, snapshot_begin, t));
+	}
+	SC_RC(daos_array_set_size(site.other, DAOS_TX_NONE, CHUNK, NULL));
+	took_ns = sim_now_ns(site.sc.sim) - began_ns;
+	SC_CHECK(took_ns >= 5 * SC_SEC && took_ns < 10 * SC_SEC);
+	SC_CHECK(prefix_check(DAOS_TX_NONE) == CHUNK);
+	array_close();
+	site_close();
 }
 
 /* An engine that starts after the revocation of a key hears less of it than those that ran. */
@@ -391,6 +429,7 @@ main(int argc, char **argv)
 						 {"both_die", both_die},
 						 {"rolled_back", rolled_back},
 						 {"leader_misses_eviction", leader_misses_eviction},
+						 {"snapshot_abandoned", snapshot_abandoned},
 						 {"mark_moves", mark_moves},
 						 {"late_copies", late_copies},
 						 {"sparse", sparse},
