@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
-"""rewriter.py DIR END: change files in DIR at random and compare them with a model, until the file END exists."""
+"""rewriter.py DIR END [--long]: change files in DIR at random and compare them with a model, until the file END exists.
+
+With --long there are few files, and each call writes up to 24 MiB.
+"""
 import os
 import random
 import sys
 import time
 
-FILE_NR, FILE_BYTES, WRITE_BYTES = 12, 3 << 20, 300_000
+FILE_BYTES = 3 << 20
+FILE_NR, WRITE_BYTES, PAUSE_S = (2, 24 << 20, 0.5) if "--long" in sys.argv else (12, 300_000, 0.02)
 
 
 def change(path, model):
@@ -32,11 +36,11 @@ def main(directory, end):
         change(path, models.setdefault(path, bytearray()))
         compare(*random.choice(list(models.items())))
         count += 1
-        time.sleep(0.02)
+        time.sleep(PAUSE_S)
     for path, model in models.items():
         compare(path, model)
     print(f"{directory}: {count} changes")
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main(*sys.argv[1:3])

@@ -142,16 +142,20 @@ upgrade_from_10_0_0() { # no writer stops, and no mount is made again
 	new=$(command dmg -j version | jq -r .response.release)
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
-	PATH=$old/bin:$PATH make_containers
+	PATH=$old/bin:$PATH make_containers --size=3GiB
 	replace_client c1 "$old" --write-behind=all
 	replace_client c2 "$old" --write-behind=on
 	on c2 cp -r "$shared/small_tree" /srv/ec/tree
 	on c2 "$old/bin/daos" container create-snap tank ec --snap=before
 	start_writers c1:rp c1:ec c2:rp c2:ec
-	on c2 mkdir /srv/ec/intercepted
+	on c2 mkdir /srv/ec/intercepted /srv/{rp,ec}/long
 	on c2 env LD_PRELOAD="$old/lib64/libpil4dfs.so" LD_LIBRARY_PATH="$old/lib64" \
-		python3 "$helpers/programs/rewriter.py" /srv/ec/intercepted "$work/enough" &
+		python3 "$helpers/programs/rewriter.py" /srv/ec/intercepted "$work/enough" --long &
 	writers+=($!)
+	for node in c1:ec c2:rp; do
+		on "${node%:*}" python3 "$helpers/programs/rewriter.py" "/srv/${node#*:}/long" "$work/enough" --long &
+		writers+=($!)
+	done
 	releases_are 10.0.0{,,,,}
 
 	ln -sfn "$prefix" "$work/installed"
