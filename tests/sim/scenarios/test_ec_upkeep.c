@@ -6,6 +6,7 @@
  *	degraded	nor do absent parity members, or a hole that is punched meanwhile
  *	timed		the time of a hole outlives the shard that the hole has emptied
  *	touched		a time that another mount sets holds until the writer's next write
+ *	two_writers	the writer of the earlier change neither shows nor stores its own time
  *	kept		a snapshot keeps what a hole has hidden, and no longer than it exists
  *	missed		a member that was cut off during the punch frees its cells too
  *	overwrite	4 KiB move few bytes, and a few overwrites share one update of the parity
@@ -378,6 +379,37 @@ touched(uint64_t seed)
 }
 
 static void
+two_writers(uint64_t seed)
+{
+	struct site *s = site_open(seed, DAOS_PROP_CO_CSUM_CRC32);
+	dfs_obj_t *first, *second;
+	time_t earlier, later;
+	dfs_t *other;
+
+	OK(dfs_mount(s->sc.clients[0].poh, s->sc.clients[0].coh, O_RDWR, &other));
+	OK(dfs_release(s->file));
+	first = s->file = file_make(s, "shared", 0);
+	put(s, 0, CHUNK);
+	earlier = mtime_of(other, "shared");
+	OK(dfs_lookup_rel(other, nullptr, "shared", O_RDWR, &second, nullptr, nullptr));
+	rest(s, 5);
+	OK(dfs_write(other, second, &(d_sg_list_t){1, 0, &(d_iov_t){(char[]){"new"}, 3, 3}}, 100,
+		     nullptr));
+	later = mtime_of(other, "shared");
+	SC_CHECK(later >= earlier + 4);
+	rest(s, 4);
+	if (seed % 2 == 0)
+		SC_CHECK(labs(mtime_of(s->dfs, "shared") - later) <= 1);
+	s->file = file_make(s, "f", 0);
+	OK(dfs_release(first));
+	rest(s, REST_S);
+	SC_CHECK(labs(mtime_of(s->dfs, "shared") - later) <= 1);
+	OK(dfs_release(second));
+	OK(dfs_umount(other));
+	site_close(s);
+}
+
+static void
 kept(uint64_t seed)
 {
 	struct site *s = site_open(seed, DAOS_PROP_CO_CSUM_CRC32);
@@ -632,6 +664,7 @@ main(int argc, char **argv)
 						 {"degraded", degraded},
 						 {"timed", timed},
 						 {"touched", touched},
+						 {"two_writers", two_writers},
 						 {"kept", kept},
 						 {"missed", missed},
 						 {"overwrite", overwrite},

@@ -9,11 +9,18 @@
  *
  * A writer does not read the inode for each write. So a mount that has not written leaves the flag
  * clear when it sets the time, and the writer's next write shows at once.
+ *
+ * Another node may write after this mount's last write. The array's time then prevails, and a close
+ * asks for it unless it follows that write within a lease.
  */
+#include <sys/param.h>
+
+#include "base/time_units.h"
 #include "client/dfs/attr/attr.h"
 #include "client/dfs/core/series.h"
 #include "client/dfs/inode/opens.h"
 #include "client/lib/placement.h"
+#include "proto/leases.h"
 
 enum { SETTLE_CONFLICTS_MAX = 2 };
 
@@ -72,6 +79,14 @@ mtime_may_be_newer(const struct dfs_entry *e, struct timespec time)
 	return ((e->flags & E_SETTLED) != 0 || e->obj_hlc > 1) && time_after(e->ctime, time);
 }
 
+uint64_t
+last_write_ns(const struct dfs_entry *e, const struct measure *m, uint64_t wrote_ns)
+{
+	struct timespec changed;
+
+	return changed_since(e, m, &changed) ? MAX(ns_of_time(changed), wrote_ns) : wrote_ns;
+}
+
 static int
 settle_fn(struct edit *ed, void *arg)
 {
@@ -126,11 +141,17 @@ settle_from_array(dfs_t *dfs, struct dfs_inode *inode, bool own, bool if_long)
 }
 
 static int
-settle_from_write(dfs_t *dfs, struct dfs_inode *inode, struct timespec wrote)
+settle_from_write(dfs_t *dfs, struct dfs_inode *inode, uint64_t wrote_ns)
 {
-	struct settling s = {.time = wrote, .as_of = wrote, .own = true};
-	const int rc = inode_edit(dfs, inode, 0, settle_fn, &s);
+	struct settling s = {.as_of = time_of_ns(wrote_ns), .own = true};
+	int rc;
 
+	if (dc_clock_ns(true) > wrote_ns + LEASE_MS * MS_NS)
+		(void)inode_measure(dfs, inode); /* lost data must not fail the close */
+	inode_lock(inode);
+	s.time = time_of_ns(last_write_ns(&inode->e, &inode->measure, wrote_ns));
+	inode_unlock(inode);
+	rc = inode_edit(dfs, inode, 0, settle_fn, &s);
 	return rc == EDIT_ARRAY ? settle_from_array(dfs, inode, true, false) : rc;
 }
 
@@ -152,7 +173,7 @@ file_settle(dfs_t *dfs, struct dfs_inode *inode)
 	else if (shows_array_time(inode) && !series_is_outgrown(dfs, o->written_end))
 		rc = settle_from_array(dfs, inode, true, true);
 	else
-		rc = settle_from_write(dfs, inode, time_of_ns(wrote_ns));
+		rc = settle_from_write(dfs, inode, wrote_ns);
 	atomic_compare_exchange_strong(&o->wrote_ns, &wrote_ns, 0);
 	return rc;
 }

@@ -124,11 +124,9 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	/* As in file_settle(), a time that another client has set since then prevails. */
 	if (mtime_may_be_newer(&e, time_of_ns(wrote_ns)))
 		wrote_ns = 0;
-	if (wrote_ns != 0)
-		e.flags |= E_SETTLED;
 	entry_to_stat(dfs, &e, &m, ret_st);
 	if (wrote_ns != 0)
-		stat_changed(ret_st, time_of_ns(wrote_ns));
+		stat_changed(ret_st, time_of_ns(last_write_ns(&e, &m, wrote_ns)));
 	if (S_ISREG(e.mode))
 		buffered_size_seen(inode, ret_st->st_size);
 }
