@@ -10,6 +10,7 @@ default_tests lmdb_sees_every_commit
 full_tests readers_keep_their_pages
 full_tests first_store_meets_no_timeout
 full_tests removed_before_writeback first_node_returns replaced_beside_stores stores_outlast_restarts write_wins_after_replacement
+full_tests replaced_beside_moving_pages
 
 setup() {
 	qs --ranks 3 --no-copy
@@ -21,6 +22,7 @@ stores() { /usr/bin/python3 "$helpers/programs/stores.py" "${FUNCNAME[1]}" "$mnt
 many_files_are_exclusive() { stores; }
 slices_stay_with_their_nodes() { stores; }
 replaced_beside_stores() { stores; }
+replaced_beside_moving_pages() { stores; }
 write_wins_after_replacement() { stores; }
 later_write_wins() { stores; }
 moves_keep_the_time() { stores; }

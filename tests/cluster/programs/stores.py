@@ -377,4 +377,31 @@ def replaced_beside_stores():
     assert paths[0].read_bytes()[:len(paths)] == bytes(turn % 256 for turn in turns)
 
 
+def replaced_beside_moving_pages():
+    """Dirty pages move between the nodes all the time, so most pauses meet a notification that waits for a writeback."""
+    stored_once(paths[0], 1 << 16).close()
+    ends = context.Event()
+
+    def work(nr):
+        mapping, draw, last = mapped(paths[nr % len(paths)]), random.Random(nr), {}
+        while not ends.wait(0.01):
+            off = draw.randrange(3) * mmap.PAGESIZE + nr
+            assert mapping[off] == last.get(off, 0)
+            mapping[off] = last[off] = draw.randrange(256)
+            if draw.random() < 0.2:
+                mapping.flush()
+        mapping.flush()
+
+    workers = [context.Process(target=work, args=(nr,), daemon=True) for nr in range(2 * len(paths))]
+    for worker in workers:
+        worker.start()
+    for _ in range(12):
+        time.sleep(0.5)  # for the successor to take part
+        subprocess.run(["dfuse", "--replace", paths[1].parent], check=True)
+    ends.set()
+    for worker in workers:
+        worker.join()
+        assert worker.exitcode == 0
+
+
 globals()[case]()

@@ -154,10 +154,21 @@ trial_run(struct dfuse *d, const char *program)
 
 /* A request may depend on an unread one, so a pause ends when it makes no progress. But reading
  * lets every program begin a further request, and so the next pause must be able to outlast the
- * slowest. It stays short only while a thread of dfuse waits for the kernel. */
+ * slowest. */
 struct patience {
-	uint32_t kernel_ms, servers_ms;
+	uint32_t servers_ms;
+	uint32_t blocked_nr; /* pauses that have ended while a thread waited for the kernel */
 };
+
+/* A notification often waits for an unread request, and other nodes may wait for it. Then only
+ * another attempt helps, so most pauses are short: 1, 2, 1, 4, 1, 2, 1, 8 times the shortest. */
+static uint64_t
+kernel_patience_ns(const struct patience *p)
+{
+	const uint32_t nr = p->blocked_nr + 1, lowest_bit = nr & -nr;
+
+	return MIN(PAUSE_MIN_MS * lowest_bit, KERNEL_MAX_MS) * MS_NS;
+}
 
 /* The one request that is left is that of the command. */
 static bool
@@ -174,8 +185,8 @@ pause_drains(struct dfuse *d, struct patience *p, uint64_t until_ns)
 		if (nr + notice_nr < fewest_nr) {
 			fewest_nr = nr + notice_nr;
 			progress_ns = dfuse_now_ns();
-		} else if (notice_nr > 0 && dfuse_now_ns() > progress_ns + p->kernel_ms * MS_NS) {
-			p->kernel_ms = MIN(2 * p->kernel_ms, KERNEL_MAX_MS);
+		} else if (notice_nr > 0 && dfuse_now_ns() > progress_ns + kernel_patience_ns(p)) {
+			p->blocked_nr++;
 			break;
 		} else if (notice_nr == 0 && dfuse_now_ns() > progress_ns + p->servers_ms * MS_NS) {
 			p->servers_ms *= 4;
@@ -189,7 +200,7 @@ static const char *
 requests_drain(struct dfuse *d)
 {
 	const uint64_t until_ns = dfuse_now_ns() + DRAIN_S * SECOND_NS;
-	struct patience patience = {PAUSE_MIN_MS, PAUSE_MIN_MS};
+	struct patience patience = {.servers_ms = PAUSE_MIN_MS};
 
 	while (dfuse_now_ns() < until_ns && !serve_ending(d)) {
 		d->leaving = LEAVING_PAUSED;
@@ -199,7 +210,7 @@ requests_drain(struct dfuse *d)
 		d->leaving = LEAVING_SOON;
 		job_wait(&patience, SERVE_MS * MS_NS);
 	}
-	return "calls are waiting for the servers";
+	return "calls are waiting for the servers or for other nodes";
 }
 
 /* Once dfuse has begun to leave, no call is served until its changes are stored. */
