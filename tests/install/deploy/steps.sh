@@ -217,11 +217,11 @@ faster_network() { # 6.0.0 has taken the first interface
 is_refused() { not "$@" 2>&1 | tee "$work/said" && said 'revoked or suspended'; }
 
 srv4_is_installing() { on srv4 test -e /usr/bin/dmg; }
-added_server() { # one of its drives is a copy of a member's
+added_server() { # one of its drives is a copy of a member's, which 10.0.0 has formatted without a signature
 	local before options=(--servers srv4 --drives '/dev/nvme[0-1]n1')
 	before=$(ranks incarnation)
 	dd if="$work/srv2/drive0" of="$(head -n 1 "$work/srv4/drives")" bs=1M count=8 conv=fsync
-	on srv4 blkid -p /dev/nvme0n1 | grep daos_engine
+	not on srv4 blkid -p /dev/nvme0n1
 	refused "${options[@]}" --yes
 	said 'srv4: /dev/nvme0n1 holds data of pools'
 	interrupt srv4_is_installing "${options[@]}" --force
