@@ -487,6 +487,7 @@ start_again() {
 put_key() { local name; for name; do on "$name" sh -ec 'mkdir -p /etc/daos; umask 077; printf "%064d\n" 7 >/etc/daos/storage.key'; done; }
 from_packages() { # a new, encrypted system, which then loses most replicas of its service
 	start_again
+	dd if=/dev/zero of="$(head -n 1 "$work/srv3/drives")" bs=1M count=1 conv=fsync # dry_run has left data there
 	put_key srv{1..3}
 	echo 'server_options: {encryption_key_file: /etc/daos/storage.key}' | on admin tee daos-deploy.yml
 	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/new --yes
