@@ -238,7 +238,7 @@ ROWS = [
     ("any truncation ends a chain", CHAIN, "if (rc != ENODATA) return rc;", "", "write_outlasts_harmless_truncation"),
     ("a later part is taken for a new call", CHAIN, "start >= 0 ? start < end :", "start >= 0 ? false :", "truncation_ends_write"),
     ("a new call is taken for a later part", CHAIN, "start >= 0 ? start < end :", "start >= 0 ? true :", "new_write_follows_truncation"),
-    ("a write in doubt is stored", CHAIN, "start < end : fails_in_doubt)", "start < end : false)", "truncation_ends_write"),
+    ("a write in doubt is stored", CHAIN, "start < end : w->fails_in_doubt)", "start < end : false)", "truncation_ends_write"),
     ("no pause ends a chain", CHAIN, "else if (c->is_watched && !all->is_watching &&", "else if (false &&", "new_write_follows_truncation"),
     ("short writes count as parts on a passed mount", CHAIN, "c->is_likely = w->is_cached ||", "c->is_likely = true ||",
      "new_write_follows_truncation"),
@@ -252,9 +252,11 @@ ROWS = [
     ("a part stores early bytes beside pages", CHAIN, "n->paged || n->opened->cached_nr > 0 ||", "", "part_beside_pages_stores_no_more"),
     ("a part overwrites early bytes", CHAIN, "|| end <= n->size.newest ||", "||", "overwriting_part_stores_no_more"),
     ("early bytes are stored twice", CHAIN, "w->early_bytes = MIN(early_end, end) - w->off;", ";", "part_stores_its_chunk_once"),
-    ("early bytes outlast a truncation", CHAIN, "if (rc == EAGAIN) w->early_bytes = 0;", "", "truncated_chunk_is_stored_again"),
-    ("a short write does not count its early bytes", CHAIN, "if (lacks_room(rc) && w->early_bytes > 0)", "if (false)",
+    ("early bytes outlast a truncation", CHAIN, "w->is_repeated |= rc == EAGAIN;", "", "truncated_chunk_is_stored_again"),
+    ("a short write does not count its early bytes", CHAIN, "if (lacks_room(rc) && !w->is_repeated &&", "if (false &&",
      "short_write_counts_its_chunk"),
+    ("a cut write does not count its early bytes", "../posix/fuse/ops/ops_write.c", "if (rc == EINTR && w->early_bytes > 0)", "if (false)",
+     "cut_write_counts_its_chunk"),
 
     # What FUSE does not show
     ("a read leaves a cleared hole", ATTR, "rc = eof_hole_drop(n, false);", ";", "read_finds_no_cleared_hole"),

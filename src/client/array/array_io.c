@@ -555,6 +555,8 @@ write_store(struct array_io *io)
 	for (;;) {
 		uint64_t truncated = UINT64_MAX;
 
+		for (uint32_t i = 0; io->args->has_stored != NULL && i < io->req_nr; i++)
+			*io->args->has_stored |= io->reqs[i].written;
 		if (rc == WINDOW_CUT && io->args->uncut_since != 0)
 			return -DER_NONEXIST;
 		if (rc == 0 && !io->undoable)
@@ -723,10 +725,15 @@ daos_array_write(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg
 }
 
 int
-dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl, daos_epoch_t since)
+dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl, daos_epoch_t since,
+		     bool *has_stored)
 {
-	struct array_io_args args = {
-	    .oh = oh, .iod = iod, .sgl = sgl, .kind = IO_WRITE, .uncut_since = since};
+	struct array_io_args args = {.oh = oh,
+				     .iod = iod,
+				     .sgl = sgl,
+				     .kind = IO_WRITE,
+				     .uncut_since = since,
+				     .has_stored = has_stored};
 
 	return array_io_start(&args, NULL);
 }

@@ -19,6 +19,7 @@ struct array_io_args {
 	enum { IO_READ, IO_WRITE, IO_PUNCH, IO_ABANDON } kind;
 	uint64_t name;        /* from dc_array_write_name() */
 	uint64_t uncut_since; /* from dc_array_write_uncut() */
+	bool *has_stored;     /* the same, or NULL */
 	bool shortens;        /* the call is dc_array_punch_end() */
 	bool dense;           /* the call is dc_array_read_dense() */
 	bool first;           /* the call is dc_array_read_first() */

@@ -17,9 +17,10 @@ void dc_job_data_next(void);
 int dc_array_punch_end(daos_handle_t oh, daos_range_t range);
 
 /* Write, unless a truncation may have ended after the epoch `since`, a value of dc_epoch_seen().
- * -DER_NONEXIST: one may have, and the write has failed. */
+ * -DER_NONEXIST: one may have, and the write has failed. It then sets *has_stored, unless that is
+ * NULL, if it had stored some chunks before. */
 int dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl,
-			 daos_epoch_t since);
+			 daos_epoch_t since, bool *has_stored);
 
 /* Give the following array writes of this thread a name, or with 0 none. It should be a random
  * number. dc_array_abandon() identifies the writes by it. */

@@ -90,21 +90,30 @@ def truncations():
             assert result == first_bytes + PAGE and there.read_bytes() == b"w" * (size + result)
 
 
-def truncated_after_early_bytes(kept: int) -> tuple[int, bytes]:
-    """The first part stores the rest of its chunk too, unless dfuse has missed the moment to see the call."""
+def truncated_after_early_bytes(kept: int) -> tuple[int, bytes, int]:
+    """The first part stores the rest of its chunk too, unless dfuse has missed the moment to see the call.
+
+    The last result is the size before the truncation.
+    """
+    sizes = []
+
+    def truncate():
+        sizes.append(there.stat().st_size)
+        os.truncate(there, kept)
+
     for _ in range(20):
         with contextlib.suppress(OtherSplit), opened(os.O_WRONLY, MIB // 2) as fd:
-            count = write_around(fd, 3 * MIB // 2, lambda: os.truncate(there, kept),
-                                 lambda *args: libc.pwrite(*args, ctypes.c_long(MIB // 2)))
-            return count, there.read_bytes()
+            count = write_around(fd, 3 * MIB // 2, truncate, lambda *args: libc.pwrite(*args, ctypes.c_long(MIB // 2)))
+            return count, there.read_bytes(), sizes[-1]
     raise OtherSplit
 
 
 def early_bytes():
-    """What a truncation removes of the second part is stored again."""
-    assert truncated_after_early_bytes(MIB) == (MIB, b"w" * MIB)
+    """What a truncation removes of the second part is stored again. A short write counts all that others have seen of it."""
+    count, left, seen_bytes = truncated_after_early_bytes(MIB)
+    assert (count, left) == (seen_bytes - MIB // 2, b"w" * MIB), (count, seen_bytes)
     for kept in 3 * MIB // 2, 7 * MIB // 4:
-        assert truncated_after_early_bytes(kept) == (3 * MIB // 2 + PAGE, b"w" * (2 * MIB + PAGE))
+        assert truncated_after_early_bytes(kept)[:2] == (3 * MIB // 2 + PAGE, b"w" * (2 * MIB + PAGE))
 
 
 def separate_calls():

@@ -304,7 +304,8 @@ end_change(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size,
 
 /* The double keeps no record of truncations, like a pool of level 9. */
 int
-dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl, daos_epoch_t since)
+dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl, daos_epoch_t since,
+		     bool *has_stored)
 {
 	return daos_array_write(oh, DAOS_TX_NONE, iod, sgl, NULL);
 }

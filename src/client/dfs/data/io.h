@@ -21,6 +21,7 @@ struct io {
 	d_sg_list_t own_sgl; /* when the caller had none */
 	d_iov_t iov;
 	struct dfs_parts earlier; /* zeros except in dfs_write_part() and write_inside() */
+	bool *has_stored;         /* as for dfs_write_part(), or NULL */
 	int (*run)(struct io *io);
 };
 

@@ -130,8 +130,8 @@ write_array(struct io *io, daos_handle_t oh)
 	dc_job_data_next();
 	if (io->earlier.since == 0)
 		der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
-	else if ((der = dc_array_write_uncut(oh, &io->iod, io->sgl, io->earlier.since)) ==
-		 -DER_NONEXIST)
+	else if ((der = dc_array_write_uncut(oh, &io->iod, io->sgl, io->earlier.since,
+					     io->has_stored)) == -DER_NONEXIST)
 		der = -DER_AGAIN;
 	rc = array_written(io->dfs, io->inode, oh, &io->iod, daos_der2errno(der));
 	if (no_room(daos_der2errno(der)))
@@ -217,11 +217,14 @@ part_write(dfs_obj_t *obj, struct io *io, const struct dfs_parts *earlier)
 }
 
 int
-dfs_write_part(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, const struct dfs_parts *earlier)
+dfs_write_part(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, const struct dfs_parts *earlier,
+	       bool *has_stored)
 {
 	struct io io = {0};
+	const int rc = write_check(obj->dfs, obj) ?: io_init(&io, obj, sgl, off);
 
-	return write_check(obj->dfs, obj) ?: io_init(&io, obj, sgl, off) ?: part_write(obj, &io, earlier);
+	io.has_stored = has_stored;
+	return rc ?: part_write(obj, &io, earlier);
 }
 
 int
@@ -254,7 +257,7 @@ dfs_parts_check(dfs_obj_t *obj, struct dfs_parts *earlier)
 		rc = read_buffer(obj->dfs, obj, &byte, 1, earlier->end - 1, &got, NULL);
 	if (rc != 0 || (got > 0 && byte != 0))
 		return rc;
-	*earlier = (struct dfs_parts){.since = earlier->since};
+	*earlier = (struct dfs_parts){.since = earlier->since, .is_cut = got == 0};
 	return ENODATA;
 }
 

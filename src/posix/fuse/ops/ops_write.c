@@ -24,9 +24,10 @@ struct write_request {
 	struct handle *handle;
 	const char *data;
 	size_t size;
-	off_t off; /* as the kernel believes */
-	off_t at;  /* where the data has gone */
-	int flags; /* of the handle, and those of pwritev2() and fcntl() */
+	size_t early_bytes; /* at its beginning, which an earlier part has stored */
+	off_t off;          /* as the kernel believes */
+	off_t at;           /* where the data has gone */
+	int flags;          /* of the handle, and those of pwritev2() and fcntl() */
 	bool is_cached;
 	bool kills_suid;
 	bool is_part; /* the kernel may send other parts of its call at the same time */
@@ -72,7 +73,9 @@ answer(struct write_request *w, int rc)
 
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
-	if (rc != 0)
+	if (rc == EINTR && w->early_bytes > 0) /* readers may have seen them */
+		fuse_reply_write(w->req, w->early_bytes);
+	else if (rc != 0)
 		reply_rc(w->req, delay_error(w->handle) ?: rc);
 	else
 		fuse_reply_write(w->req, w->size);
@@ -212,7 +215,7 @@ all_bytes_store(struct handle *h, const char *data, size_t size, size_t len, off
 
 	if (!dfs_delay_write(h->node->obj, data, len, &(off_t){off}, false, &rc))
 		rc = dfs_write_part(h->obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, off,
-				    &inside);
+				    &inside, NULL);
 	return rc == EAGAIN ? ENODATA : rc;
 }
 
@@ -341,6 +344,7 @@ serve_plain(struct write_request *w)
 	rc = call_io_begin(w, rc);
 	if (call_must_store(w, false, &rc))
 		rc = write_chain_store(h, &chained);
+	w->early_bytes = chained.early_bytes;
 	if (chained.size < w->size) {
 		node_lock(h->node);
 		w->size = w->io.size = chained.size;

@@ -331,9 +331,11 @@ write_chain_resume_locked(struct handle *h, const struct saved_call *s)
 
 /* --- storing --- */
 
-/* The loss of what an earlier call has stored is no reason to fail. */
+/* The loss of what an earlier call has stored is no reason to fail. EALREADY: the request began
+ * before a truncation that leaves nothing of it. Readers may have seen it, so it counts as stored.
+ */
 static int
-stored_check(struct handle *h, struct dfs_parts *stored, bool fails_in_doubt)
+stored_check(struct handle *h, struct dfs_parts *stored, const struct chained_write *w)
 {
 	const off_t end = (off_t)stored->end;
 	const int rc = dfs_parts_check(h->obj, stored);
@@ -341,8 +343,10 @@ stored_check(struct handle *h, struct dfs_parts *stored, bool fails_in_doubt)
 
 	if (rc != ENODATA)
 		return rc;
+	if (stored->is_cut && w->has_stored && end <= w->off)
+		return EALREADY;
 	start = write_call_get(h->node, true).start;
-	return (start >= 0 ? start < end : fails_in_doubt) ? EINTR : 0;
+	return (start >= 0 ? start < end : w->fails_in_doubt) ? EINTR : 0;
 }
 
 /* Wait, with the lock released, until *nr is 0. */
@@ -361,8 +365,9 @@ chain_await_locked(struct node *n, struct write_chain *c, const uint32_t *nr)
 
 /* The lock is released meanwhile. No part is sent during the check. */
 static int
-chain_check_locked(struct handle *h, struct write_chain *c, bool fails_in_doubt)
+chain_check_locked(struct handle *h, const struct chained_write *w)
 {
+	struct write_chain *c = w->chain;
 	struct dfs_parts stored;
 	int rc;
 
@@ -372,7 +377,7 @@ chain_check_locked(struct handle *h, struct write_chain *c, bool fails_in_doubt)
 	stored = c->stored;
 	node_unlock(h->node);
 	if (rc == 0)
-		rc = stored_check(h, &stored, fails_in_doubt);
+		rc = stored_check(h, &stored, w);
 	node_lock(h->node);
 	if (rc == 0)
 		c->stored = stored;
@@ -424,27 +429,37 @@ part_align_locked(const struct handle *h, struct chained_write *w)
 /* The request that brings the unsent bytes would tell other nodes of them, but it may never come.
  */
 static int
-part_write(struct handle *h, const struct chained_write *w, const struct dfs_parts *earlier)
+part_write(struct handle *h, struct chained_write *w, const struct dfs_parts *earlier)
 {
+	const size_t skipped = w->is_repeated ? 0 : w->early_bytes;
 	const uint64_t end = w->off + w->size;
 	d_iov_t iov[2];
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = iov};
 	int rc;
 
-	if (w->early_bytes == w->size)
+	if (skipped == w->size)
 		return 0;
-	d_iov_set(&iov[0], (char *)w->data + w->early_bytes, w->size - w->early_bytes);
+	d_iov_set(&iov[0], (char *)w->data + skipped, w->size - skipped);
 	if (w->unsent != NULL)
 		d_iov_set(&iov[sgl.sg_nr++], w->unsent->bytes, w->unsent->len);
-	rc = dfs_write_part(h->obj, &sgl, w->off + w->early_bytes, earlier);
+	rc = dfs_write_part(h->obj, &sgl, w->off + skipped, earlier, &w->has_stored);
 	if (rc == 0 && w->unsent != NULL && dfs_obj_must_tell(h->obj))
 		rc = dfs_obj_tell(h->obj, PAGES_WRITTEN,
 				  (struct deleg_range){end, end + w->unsent->len});
 	return rc;
 }
 
+static void
+unsent_note_locked(const struct chained_write *w)
+{
+	if (w->unsent == NULL)
+		return;
+	w->chain->early_end = w->off + (off_t)(w->size + w->unsent->len);
+	w->chain->call_start = w->call.start;
+}
+
 static int
-part_send_locked(struct handle *h, const struct chained_write *w)
+part_send_locked(struct handle *h, struct chained_write *w)
 {
 	struct write_chain *c = w->chain;
 	int rc = chain_await_locked(h->node, c, &c->checking_nr);
@@ -456,11 +471,9 @@ part_send_locked(struct handle *h, const struct chained_write *w)
 	node_unlock(h->node);
 	rc = part_write(h, w, &earlier);
 	node_lock(h->node);
-	if (rc == 0)
+	if (rc == 0) {
 		stored_note_locked(h, w);
-	if (rc == 0 && w->unsent != NULL) {
-		c->early_end = w->off + (off_t)(w->size + w->unsent->len);
-		c->call_start = w->call.start;
+		unsent_note_locked(w);
 	}
 	if (--c->sending_nr == 0 && c->checking_nr > 0)
 		job_wake(c);
@@ -481,8 +494,7 @@ part_try_locked(struct handle *h, struct chained_write *w)
 	int rc = part_send_locked(h, w);
 	const bool repeats = w->unsent != NULL && lacks_room(rc);
 
-	if (rc == EAGAIN)
-		w->early_bytes = 0;
+	w->is_repeated |= rc == EAGAIN;
 	if (repeats) {
 		unsent_put(w->unsent);
 		w->unsent = NULL;
@@ -506,10 +518,14 @@ write_chain_store(struct handle *h, struct chained_write *w)
 		node_unlock(h->node);
 		rc = ms > 0 ? job_wait(&ms, ms * MS_NS) : 0; /* a truncation is in progress */
 		node_lock(h->node);
-		if (rc != 0 || (rc = chain_check_locked(h, w->chain, w->fails_in_doubt)) != 0)
+		if (rc != 0 || (rc = chain_check_locked(h, w)) != 0)
 			break;
 	}
-	if (lacks_room(rc) &&
+	if (rc == EALREADY) { /* the chain keeps its condition, so the next part is refused */
+		unsent_note_locked(w);
+		rc = 0;
+	}
+	if (lacks_room(rc) && !w->is_repeated &&
 	    w->early_bytes > 0) { /* the call has to count all that it has stored */
 		w->size = w->early_bytes;
 		w->chain->is_broken = true;

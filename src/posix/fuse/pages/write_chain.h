@@ -13,7 +13,9 @@ struct chained_write {
 	off_t off;
 	size_t size;
 	bool is_cached;
-	bool fails_in_doubt;       /* it may well be a later part */
+	bool fails_in_doubt; /* it may well be a later part */
+	bool is_repeated; /* a truncation may have removed the early bytes, so it sends them too */
+	bool has_stored;  /* an attempt that was refused has stored some chunks */
 	struct write_chain *chain; /* NULL: the request is a whole call */
 	size_t early_bytes;        /* at its beginning, which an earlier part has stored */
 	struct unsent *unsent;     /* what it is to store for the next part, or NULL */

@@ -198,7 +198,8 @@ piece_is_not_sent(uint64_t seed)
 		SC_RC(daos_cont_create_snap(site.sc.clients[1].coh, &since, NULL, NULL));
 		SC_RC(call((daos_range_t){.rg_idx = size}));
 		began_ns = sim_now_ns(site.sc.sim);
-		SC_CHECK(dc_array_write_uncut(site.other, &iod, &sgl, since) == -DER_NONEXIST);
+		SC_CHECK(dc_array_write_uncut(site.other, &iod, &sgl, since, NULL) ==
+			 -DER_NONEXIST);
 		SC_CHECK(sim_now_ns(site.sc.sim) - began_ns < PROMPT_MS * SC_MS);
 		SC_CHECK(prefix_check(DAOS_TX_NONE) == size && staged_nr() == 0);
 		SC_RC(daos_cont_destroy_snap(site.sc.clients[1].coh,

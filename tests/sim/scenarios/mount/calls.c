@@ -259,6 +259,18 @@ short_write_counts_its_chunk(const struct kernel_conf *conf)
 	CHECK(write.result == 2 * MIB - ARRAY_BYTES && other_size() == 2 * MIB);
 }
 
+static void
+cut_write_counts_its_chunk(const struct kernel_conf *conf)
+{
+	struct io write = {.off = ARRAY_BYTES, .len = UNALIGNED_BYTES};
+	struct task *writer = first_part_send(pwrite_run, &write, 0);
+
+	CHECK(other_size() == 2 * MIB);
+	other_truncate(100);
+	task_finish(writer, writer);
+	CHECK(write.result == 2 * MIB - ARRAY_BYTES && other_size() == 100);
+}
+
 const struct scene call_scenes[] = {
     SCENE(appends_are_not_mixed),
     SCENE(overtaken_append_is_short),
@@ -278,5 +290,6 @@ const struct scene call_scenes[] = {
     SCENE(overwriting_part_stores_no_more, .fits = traces_callers),
     SCENE(truncated_chunk_is_stored_again, .fits = traces_callers),
     SCENE(short_write_counts_its_chunk, .fits = traces_callers),
+    SCENE(cut_write_counts_its_chunk, .fits = traces_callers),
     {},
 };

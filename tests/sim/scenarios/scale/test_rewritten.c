@@ -178,7 +178,7 @@ part_fill(struct scene *s, uint64_t first, uint64_t end, daos_epoch_t *since)
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	int rc;
 
-	while ((rc = dc_array_write_uncut(s->writer, &iod, &sgl, *since)) == -DER_NONEXIST) {
+	while ((rc = dc_array_write_uncut(s->writer, &iod, &sgl, *since, NULL)) == -DER_NONEXIST) {
 		uint8_t last = 0;
 
 		*since = dc_epoch_seen();
