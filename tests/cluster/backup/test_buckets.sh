@@ -52,7 +52,7 @@ versioning_set() { s3 "$1?versioning=" -X PUT -H content-type:text/xml -d "<Vers
 versioning_suspended() {
 	local bucket name
 	minio_s3
-	mounted tank paused
+	mounted tank paused --file-oclass=RP_2G1 # EC aggregation between two backups would give the file a version
 	mkdir paused/dir
 	echo small >paused/dir/small
 	head -c 9M /dev/urandom >paused/large
