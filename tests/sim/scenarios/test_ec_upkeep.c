@@ -378,33 +378,49 @@ touched(uint64_t seed)
 	site_close(s);
 }
 
+enum later_change { LATER_WRITE, LATER_HOLE, LATER_EMPTYING, LATER_CUT, LATER_NR };
+
+static void
+two_writers_once(struct site *s, dfs_t *other, const char *name, enum later_change change,
+		 bool looks)
+{
+	dfs_obj_t *first, *second;
+	time_t earlier, later;
+
+	OK(dfs_release(s->file));
+	first = s->file = file_make(s, name, 0);
+	put(s, 0, CHUNK);
+	earlier = mtime_of(other, name);
+	OK(dfs_lookup_rel(other, nullptr, name, O_RDWR, &second, nullptr, nullptr));
+	rest(s, 5);
+	if (change == LATER_WRITE)
+		OK(dfs_write(other, second, &(d_sg_list_t){1, 0, &(d_iov_t){(char[]){"new"}, 3, 3}},
+			     100, nullptr));
+	else if (change == LATER_HOLE)
+		OK(dfs_punch(other, second, 0, BLOCK));
+	else
+		OK(dfs_punch(other, second, change == LATER_CUT ? BLOCK : 0, DFS_MAX_FSIZE));
+	later = mtime_of(other, name);
+	SC_CHECK(later >= earlier + 4);
+	rest(s, 4);
+	if (looks)
+		SC_CHECK(labs(mtime_of(s->dfs, name) - later) <= 1);
+	s->file = file_make(s, "f", 0);
+	OK(dfs_release(first));
+	rest(s, REST_S);
+	SC_CHECK(labs(mtime_of(s->dfs, name) - later) <= 1);
+	OK(dfs_release(second));
+}
+
 static void
 two_writers(uint64_t seed)
 {
 	struct site *s = site_open(seed, DAOS_PROP_CO_CSUM_CRC32);
-	dfs_obj_t *first, *second;
-	time_t earlier, later;
 	dfs_t *other;
 
 	OK(dfs_mount(s->sc.clients[0].poh, s->sc.clients[0].coh, O_RDWR, &other));
-	OK(dfs_release(s->file));
-	first = s->file = file_make(s, "shared", 0);
-	put(s, 0, CHUNK);
-	earlier = mtime_of(other, "shared");
-	OK(dfs_lookup_rel(other, nullptr, "shared", O_RDWR, &second, nullptr, nullptr));
-	rest(s, 5);
-	OK(dfs_write(other, second, &(d_sg_list_t){1, 0, &(d_iov_t){(char[]){"new"}, 3, 3}}, 100,
-		     nullptr));
-	later = mtime_of(other, "shared");
-	SC_CHECK(later >= earlier + 4);
-	rest(s, 4);
-	if (seed % 2 == 0)
-		SC_CHECK(labs(mtime_of(s->dfs, "shared") - later) <= 1);
-	s->file = file_make(s, "f", 0);
-	OK(dfs_release(first));
-	rest(s, REST_S);
-	SC_CHECK(labs(mtime_of(s->dfs, "shared") - later) <= 1);
-	OK(dfs_release(second));
+	for (int i = 0; i < 2 * LATER_NR; i++)
+		two_writers_once(s, other, (char[]){'a' + i, '-', 0}, i / 2, i % 2 == 0);
 	OK(dfs_umount(other));
 	site_close(s);
 }

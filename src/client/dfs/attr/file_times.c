@@ -79,12 +79,23 @@ mtime_may_be_newer(const struct dfs_entry *e, struct timespec time)
 	return ((e->flags & E_SETTLED) != 0 || e->obj_hlc > 1) && time_after(e->ctime, time);
 }
 
+/* A punch or a truncation stores its time in the inode, because its epoch does not last. A time
+ * that a program has set has an obj_hlc, or lies after the ctime. */
+static uint64_t
+stored_change_ns(const struct dfs_entry *e)
+{
+	return e->obj_hlc == 0 && (e->flags & E_SETTLED) == 0 && !time_after(e->mtime, e->ctime)
+		   ? ns_of_time(e->mtime)
+		   : 0;
+}
+
 uint64_t
 last_write_ns(const struct dfs_entry *e, const struct measure *m, uint64_t wrote_ns)
 {
 	struct timespec changed;
 
-	return changed_since(e, m, &changed) ? MAX(ns_of_time(changed), wrote_ns) : wrote_ns;
+	return MAX(changed_since(e, m, &changed) ? ns_of_time(changed) : stored_change_ns(e),
+		   wrote_ns);
 }
 
 static int
@@ -93,7 +104,8 @@ settle_fn(struct edit *ed, void *arg)
 	const struct settling *s = arg;
 	struct dfs_entry *e = &ed->e;
 	const bool is_settled = (e->flags & E_SETTLED) != 0;
-	const bool is_stored = ns_of_time(s->time) == ns_of_time(e->mtime);
+	const bool is_stored = ns_of_time(s->time) == ns_of_time(e->mtime) ||
+			       ns_of_time(s->time) < stored_change_ns(e);
 
 	/* A migration may have made it a replicated file since the write. */
 	if ((e->flags & E_SMALL) != 0 || !file_settles(e) ||
