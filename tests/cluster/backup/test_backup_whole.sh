@@ -5,7 +5,7 @@
 
 full_tests running_backup_is_not_overtaken inner_backup_is_incomplete
 full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backup_full_disk backup_manifest_cost
-full_tests restore_verifies backup_nested backup_parts_beside_encoding
+full_tests restore_verifies backup_nested backup_parts_beside_encoding copy_beside_two_writers
 full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
 
 copy() { daos filesystem copy --keep-set-id --src "$1" --dst "${@:2}"; }
@@ -185,6 +185,15 @@ backup_dry_run() {
 	[ "$(findings)" = "copy e/f,copy grows,copy new,create e/" ]
 	[ "$(snapshot_nr dry)" = 1 ]
 	unmount "$work/dry"
+}
+
+copy_beside_two_writers() {
+	mounted tank torn --properties=rd_fac:1 --file-oclass=EC_2P1G1
+	mkdir torn.other
+	dfuse -m "$work/torn.other" --pool tank --cont torn
+	python3 "$helpers/backup/torn_copies.py" torn torn.other daos://tank/torn
+	unmount "$work/torn.other"
+	unmount "$work/torn"
 }
 
 night() { # night PART...: of three, one after the other
