@@ -276,6 +276,7 @@ ROWS = [
      "TRUNCATION_WANTED;", "failed_write_removes_nothing"),
     ("an untraced truncation after a failed write counts", FAILED, "h->direct && was.query_nr > 0", "h->direct",
      "failed_write_removes_nothing"),
+    ("a failed write restores a former size", FAILED, " || was.has_failed;", ";", "failed_write_adds_no_zeros"),
     ("an older kernel's truncation is in doubt without O_DIRECT", FAILED, "h->direct && h->node->vol->d->async_direct", "h->direct",
      "truncation_follows_cached_write"),
     ("a read into a dropped page is lost", IO, "rc = mapped_read_store(h, buf, got, off);", ";", "read_into_mapping_is_stored"),

@@ -111,7 +111,8 @@ int
 truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state)
 {
 	const struct history was = history_add(h->node, CAPABILITIES_USED);
-	const bool is_kernels_size = was_kernels_size(h->node, size);
+	/* After a failure, the size may be one that the file has had only during that write. */
+	const bool is_kernels_size = was_kernels_size(h->node, size) || was.has_failed;
 	const int in_ftruncate = caller_in_ftruncate(caller_id(h->node->vol->d, request_tid()));
 
 	/* A core dump empties its new file outside of ftruncate(), and that has to succeed. */

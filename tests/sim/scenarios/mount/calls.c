@@ -102,6 +102,22 @@ failed_write_removes_nothing(const struct kernel_conf *conf)
 	CHECK(sys_ftruncate(f, (off_t)kernel_size()) == 0 && other_size() == (off_t)kernel_size());
 }
 
+/* The file shrinks after the kernel has chosen the size of that truncation. */
+static void
+failed_write_adds_no_zeros(const struct kernel_conf *conf)
+{
+	struct io write = {sys_open(O_WRONLY | O_DIRECT), ARRAY_BYTES, filled, MIB};
+	struct task *writer;
+
+	other_set_quota(1);
+	writer = task_start_held(pwrite_run, &write, AT_SIZE_CHOSEN);
+	other_set_quota(100 * MIB);
+	other_truncate(100);
+	CHECK(sys_fstat_size(write.file) == 100);
+	task_finish(writer, writer);
+	CHECK(write.result == -EDQUOT && other_size() == 100);
+}
+
 /* After the cached write, ftruncate() sends the same request as a failed asynchronous write. */
 static void
 truncation_follows_cached_write(const struct kernel_conf *conf)
@@ -254,7 +270,7 @@ short_write_counts_its_chunk(const struct kernel_conf *conf)
 	struct io write = {.off = ARRAY_BYTES, .len = UNALIGNED_BYTES};
 	struct task *writer = first_part_send(pwrite_run, &write, 0);
 
-	other_exhaust_quota();
+	other_set_quota(1);
 	task_finish(writer, writer);
 	CHECK(write.result == 2 * MIB - ARRAY_BYTES && other_size() == 2 * MIB);
 }
@@ -278,6 +294,7 @@ const struct scene call_scenes[] = {
     SCENE(truncation_keeps_appenders_off, .fits = reaches_its_mount),
     SCENE(load_outlasts_truncation, .fits = reaches_its_mount),
     SCENE(failed_write_removes_nothing),
+    SCENE(failed_write_adds_no_zeros),
     SCENE(truncation_follows_cached_write),
     SCENE(truncation_ends_write),
     SMALL_SCENE(truncation_ends_small_write),

@@ -42,6 +42,7 @@ enum point : uint8_t {
 	AT_NOTIFICATION, /* before the kernel sees one */
 	AT_PAGE_DROP,    /* between two pages of an invalidation */
 	AT_NEXT_PART,    /* between two requests of a direct write */
+	AT_SIZE_CHOSEN,  /* a failed write has read the size to which it will truncate the file */
 	AT_SIZE_LOCKED,  /* a truncation keeps others from changing the size, and has yet to be sent
 			  */
 	AT_STAT_END,     /* a thread of dfuse has read the size that the kernel has cached */

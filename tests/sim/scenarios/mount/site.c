@@ -82,13 +82,13 @@ file_name(void)
 }
 
 static void
-quota_set(void)
+quota_set(uint64_t bytes)
 {
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
 	Quota__Limit limit = QUOTA__LIMIT__INIT;
 
 	limit.kind = QUOTA_CONTAINER;
-	limit.bytes = 1;
+	limit.bytes = bytes;
 	req.limit = &limit;
 	SC_RC(dc_cont_quota_set(site.other.process.coh, &req, &(uint32_t){0}));
 }
@@ -147,7 +147,7 @@ call_run(void *arg)
 		OK(dfs_version_fix(file, &c->result));
 		break;
 	case LIMITS:
-		quota_set();
+		quota_set(c->off);
 		break;
 	case HANDS_OUT:
 		OK(dfs_get_file_oh(file, &(daos_handle_t){}));
@@ -231,9 +231,9 @@ other_chmod(void)
 }
 
 void
-other_exhaust_quota(void)
+other_set_quota(off_t bytes)
 {
-	other_call(&(struct other_call){LIMITS});
+	other_call(&(struct other_call){LIMITS, bytes});
 	task_sleep(3 * SC_SEC);
 }
 

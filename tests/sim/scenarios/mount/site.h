@@ -53,7 +53,7 @@ bool other_finds_small_file(void);
 bool other_take(uint32_t idx);
 void other_chmod(void);
 /* Give the container a quota that it exceeds. */
-void other_exhaust_quota(void);
+void other_set_quota(off_t bytes);
 /* Take the file's array by dfs_get_file_oh(), after which it has no delegations. */
 void other_hand_out(void);
 

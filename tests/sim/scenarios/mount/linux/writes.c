@@ -99,8 +99,12 @@ direct_write(const struct file *f, const char *data, size_t len, uint64_t off)
 			break;
 	}
 	size_extend(done > 0 ? off + done : 0);
-	if (done == 0 && (f->flags & O_DIRECT) != 0 && off + len > inode.size)
-		size_change(f, inode.size); /* fuse_do_truncate() */
+	if (done == 0 && (f->flags & O_DIRECT) != 0 && off + len > inode.size) {
+		const uint64_t size = inode.size; /* fuse_do_truncate() */
+
+		preempt(AT_SIZE_CHOSEN);
+		size_change(f, size);
+	}
 	return done > 0 ? (ssize_t)done : rc;
 }
 
