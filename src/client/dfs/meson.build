@@ -60,8 +60,9 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), tests_only])
 # The double lacks some functions of libdaos. A unity build links their callers even if a test never reaches them.
+# GNU ld leaves a symbol to the loader only if it is exported.
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
-  link_args: ['-Wl,--unresolved-symbols=ignore-in-object-files', '-Wl,-z,lazy'],
+  link_args: ['-Wl,--unresolved-symbols=ignore-in-object-files', '-Wl,-z,lazy', '-Wl,--export-dynamic'],
   dependencies: [base_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
     'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'inode', 'open': 'inode', 'sys': 'sys'}
