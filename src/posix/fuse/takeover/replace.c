@@ -416,11 +416,15 @@ replace_finish(struct dfuse *d)
 	state_get()->clean = keeper != 0;
 	for (int ms = 0; d->notice_nr > 0 && ms < NOTIFIERS_MS; ms++)
 		poll(NULL, 0, 1);
-	if (d->notice_nr == 0)
+	if (d->notice_nr == 0) {
 		successor_exec(state_get()->next_program, ROLE_SUCCESSOR);
-	else if ((keeper = keeper_fork(&d->conf, state_get()->next_program)) != 0)
-		keeper_appoint(keeper);
-	_exit(1);
+		_exit(1);
+	}
+	keeper = keeper_fork(&d->conf, state_get()->next_program);
+	if (keeper == 0)
+		_exit(1);
+	keeper_appoint(keeper);
+	_exit(0);
 }
 
 void
