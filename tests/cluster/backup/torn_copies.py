@@ -32,7 +32,8 @@ for i in range(3):
     time.sleep(3.5)  # until the writer's changes show in the file's time again
     with open(other_path, "r+b", buffering=0) as file:
         os.pwrite(file.fileno(), b"b", 5000)
-    copy = subprocess.run(["daos", "filesystem", "copy", "--src", url, "--dst", f"copy.{i}"], stderr=subprocess.PIPE, text=True, check=False)
+    copy = subprocess.run(["daos", "filesystem", "copy", "--src", url, "--dst", f"copy.{i}"],
+                          stderr=subprocess.PIPE, text=True, check=False)
     if copy.returncode == 0:
         data = Path(f"copy.{i}").read_bytes()
         first, last = (int.from_bytes(counter, "little") for counter in (data[:8], data[-8:]))
