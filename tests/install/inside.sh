@@ -59,7 +59,8 @@ use_services() { # with the sample configuration, as docs/setup/install.md descr
 	as_user env -C /home/user /usr/share/daos/examples/job.sh
 	systemctl stop daos_server daos_agent
 	[ "$(systemctl show --value -p Result daos_server daos_agent | xargs)" = "success success" ]
-	systemctl start daos_server daos_agent
+	systemctl start daos_server daos_agent # it does not wait for the engines
+	for _ in $(seq 300); do dmg system query 2>&1 | grep Joined && break; sleep 0.2; done
 	as_user daos container get-attr tank mine kept | grep yes
 	trap - EXIT
 }
