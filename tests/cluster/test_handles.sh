@@ -113,6 +113,7 @@ killed_programs() {
 }
 
 agent_restart() {
+	local -x RUNTIME_DIRECTORY=$work/third # systemd says so, and an agent in a container then keeps its holds elsewhere
 	need_users
 	create lives dies
 	agent_start third
