@@ -91,7 +91,7 @@ check_upgrade() {
 	if ! compgen -G "$old/build/packages/*.deb" >/dev/null; then
 		mkdir -p "$old"
 		git -C "$top" archive $last_release | tar -x -C "$old"
-		"$old/tools/build-packages.sh"
+		DEB_CFLAGS_APPEND=-Wno-error=implicit-function-declaration "$old/tools/build-packages.sh" # 10.0.0 lacks an include
 	fi
 	"$top/tools/build-packages.sh"
 	new_root bookworm
