@@ -70,9 +70,6 @@ fs_is_still(const struct fs_node *file, const struct stat *seen)
 	 * attributes can be missed meanwhile. */
 	if (rc == 0 && now.st_nlink != seen->st_nlink && fs_is_container(file->fs))
 		rc = fs_list_xattr(file, NULL, &len);
-	/* The time of an erasure-coded file can lag after another node has closed it. */
-	if (rc == 0 && file->written != 0 && fs_written(file) != file->written)
-		return ESTALE;
 	return rc == ENOENT || (rc == 0 && (len > 0 || !fs_same_version(seen, &now))) ? ESTALE : rc;
 }
 

@@ -110,7 +110,6 @@ struct fs_node {
 	struct s3_node *s3;
 	struct remote_node *remote;
 	struct fs_sum *sum; /* may be NULL */
-	uint64_t written;   /* not 0: fs_written() before the data was read; see fs_is_still() */
 };
 
 struct fs_entry {
@@ -256,8 +255,6 @@ struct fs_ops {
 	/* open_path() of a directory that need not exist yet. */
 	int (*open_place)(const struct fs *fs, const char *path, struct fs_node *ret);
 	struct fs_facts (*describe)(const struct fs_node *node);
-	/* Return the epoch of an open file's last write, as its last stat() has found it. */
-	uint64_t (*written)(const struct fs_node *file);
 	int (*layout)(const struct fs_node *node, const struct stat *st, struct fs_layout *ret);
 	/* Get the version of a name, or with NULL that which store() has given the directory. */
 	int (*version)(const struct fs_node *dir, const char *name, char ret[FS_VERSION_SIZE]);
@@ -324,7 +321,6 @@ int fs_create(const struct fs_node *dir, const char *name, mode_t mode, struct f
 int fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret);
 /* Return the struct fs_facts of a node, which need not be open. */
 #define fs_facts_of(node) FS_CALL((node)->fs, describe, (struct fs_facts){0}, node)
-#define fs_written(file)  FS_CALL((file)->fs, written, 0, file)
 /* Return the step in nanoseconds in which the entry keeps its times. */
 long fs_time_step(const struct fs *fs, const struct stat *st);
 /* Do the two describe one version of one file? */

@@ -166,16 +166,6 @@ container_stat(const struct fs_node *node, const char *name, struct stat *ret)
 	return rc;
 }
 
-static uint64_t
-container_written(const struct fs_node *file)
-{
-	struct dfs_known known = {0};
-
-	if (file->obj != NULL)
-		dfs_obj_known(file->obj, &known);
-	return known.changed_ns;
-}
-
 /* One request gives the attributes and the data of a small file. */
 static int
 container_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret)
@@ -386,7 +376,6 @@ const struct fs_ops fs_container_ops = {
     .close = container_close,
     .list = container_list,
     .stat = container_stat,
-    .written = container_written,
     .set_attr = container_set_attr,
     .read_link = container_read_link,
     .link = container_link,

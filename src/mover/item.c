@@ -95,10 +95,8 @@ source_open(struct file_pair *pair)
 	if (rc != 0 || !is_file)
 		return rc;
 	tick_await(dir->fs, &pair->seen);
-	if (pair->seen.st_size > FS_BUFFER_BYTES) {
+	if (pair->seen.st_size > FS_BUFFER_BYTES)
 		rc = fs_is_still(&pair->src, &pair->seen);
-		pair->src.written = fs_written(&pair->src);
-	}
 	if (rc == 0 && item->record != NULL)
 		pair->src_layout = item->record->layout;
 	else if (rc == 0)

@@ -135,8 +135,7 @@ struct dfs_known {
 	uint64_t version;    /* changes whenever the data does */
 	uint64_t sure_ns;    /* when the inode last had its name for certain */
 	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
-	uint64_t
-	    changed_ns; /* directories: the time of the last change of a name; arrays: an epoch */
+	uint64_t changed_ns; /* directories: the time of the last change of a name */
 	/* Files with an array: the result of dfs_obj_cover() when version was read, or 0. */
 	uint64_t generation;
 	daos_obj_id_t parent; /* zero: none, or not known */

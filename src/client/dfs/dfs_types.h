@@ -73,6 +73,9 @@ enum entry_flags {
 	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen */
 	/* A directory whose time is only in its header, and never in its side object. */
 	E_HEADER = 1 << 17,
+	/* Several clients may write this erasure-coded file, so E_SETTLED holds only in snapshots.
+	 */
+	E_WRITERS = 1 << 19,
 	/* migrate/README.md: */
 	E_MIGRATED = 1 << 20,       /* the file's array has another id than the file */
 	E_ARRAY_MARKED = 1 << 21,   /* that id has OID_FMT_PLACEMENT_MARK */
@@ -359,7 +362,9 @@ struct dfs_inode {
 	_Atomic uint32_t refs; /* the last reference is dropped under the lock */
 	uint16_t type;         /* S_IFMT bits */
 	enum place_kind at;
-	bool gone;          /* the last read of the inode did not find it */
+	bool gone; /* the last read of the inode did not find it */
+	/* No other client can settle the time without E_WRITERS (attr/file_times.c). */
+	_Atomic bool is_known_writer;
 	struct dfs_entry e; /* the newest version known */
 	struct measure measure;
 	/* Only in a serving mount: the last data of a small file that the mount has seen. The data

@@ -412,6 +412,30 @@ two_writers_once(struct site *s, dfs_t *other, const char *name, enum later_chan
 	OK(dfs_release(second));
 }
 
+/* One writer closes the file, and the other one writes before it has read the inode again. */
+static void
+write_after_close(struct site *s, dfs_t *other, const char *name, bool creator_closes)
+{
+	d_sg_list_t sgl = {1, 0, &(d_iov_t){(char[]){"new"}, 3, 3}};
+	dfs_obj_t *creator, *second, *stays;
+	struct stat before, after;
+
+	OK(dfs_release(s->file));
+	creator = s->file = file_make(s, name, 0);
+	put(s, 0, CHUNK);
+	s->file = file_make(s, "f", 0);
+	OK(dfs_lookup_rel(other, nullptr, name, O_RDWR, &second, nullptr, nullptr));
+	OK(dfs_write(other, second, &sgl, 100, nullptr));
+	stays = creator_closes ? second : creator;
+	OK(dfs_release(creator_closes ? creator : second));
+	OK(dfs_stat(creator_closes ? s->dfs : other, nullptr, name, &before));
+	rest(s, 1);
+	OK(dfs_write(creator_closes ? other : s->dfs, stays, &sgl, 200, nullptr));
+	OK(dfs_stat(creator_closes ? s->dfs : other, nullptr, name, &after));
+	SC_CHECK(after.st_mtim.tv_sec > before.st_mtim.tv_sec);
+	OK(dfs_release(stays));
+}
+
 static void
 two_writers(uint64_t seed)
 {
@@ -421,6 +445,8 @@ two_writers(uint64_t seed)
 	OK(dfs_mount(s->sc.clients[0].poh, s->sc.clients[0].coh, O_RDWR, &other));
 	for (int i = 0; i < 2 * LATER_NR; i++)
 		two_writers_once(s, other, (char[]){'a' + i, '-', 0}, i / 2, i % 2 == 0);
+	write_after_close(s, other, "creator-closes", true);
+	write_after_close(s, other, "second-closes", false);
 	OK(dfs_umount(other));
 	site_close(s);
 }

@@ -47,8 +47,10 @@ int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for
 /* May a client have set or stored the mtime of this erasure-coded file after that time? */
 bool mtime_may_be_newer(const struct dfs_entry *e, struct timespec time);
 /* Return the time of this mount's last write, or that of another node's change if it is later. */
-uint64_t last_write_ns(const struct dfs_entry *e, const struct measure *m, uint64_t wrote_ns);
-/* Before a write to the array: clear E_SETTLED, so that the array's epochs give the mtime again. */
+uint64_t last_write_ns(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
+		       uint64_t wrote_ns);
+/* Before a write to the array: clear E_SETTLED, so that the array's epochs give the mtime again, or
+ * set E_WRITERS. */
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
 /* Would that change the entry? A library leaves it to its dfuse (dfs_obj_unsettle()). */
 bool file_needs_unsettling(const dfs_t *dfs, const struct dfs_inode *inode);

@@ -7,11 +7,13 @@
  * E_SETTLED. The next writer clears that flag. A file with E_ARRAY_TIME saves that update for as
  * long as it stays within one cell, because the servers never encode such a file.
  *
- * A writer does not read the inode for each write. So a mount that has not written leaves the flag
- * clear when it sets the time, and the writer's next write shows at once.
+ * A writer does not read the inode for each write, so it cannot notice that another one has settled
+ * the time. The first writer is the one that has made the array or cleared the flag. Any other sets
+ * E_WRITERS before it writes. The array's time then counts in spite of E_SETTLED, except in
+ * snapshots. For their sake a close asks for that time, unless it follows its own write within a
+ * lease. The writers of a file with E_ARRAY_TIME are not known, so settling it sets E_WRITERS too.
  *
- * Another node may write after this mount's last write. The array's time then prevails, and a close
- * asks for it unless it follows that write within a lease.
+ * A mount that has not written leaves E_SETTLED clear when it sets the time.
  */
 #include <sys/param.h>
 
@@ -19,7 +21,9 @@
 #include "client/dfs/attr/attr.h"
 #include "client/dfs/core/series.h"
 #include "client/dfs/inode/opens.h"
+#include "client/cont/adopt.h"
 #include "client/lib/placement.h"
+#include "proto/feature.h"
 #include "proto/leases.h"
 
 enum { SETTLE_CONFLICTS_MAX = 2 };
@@ -30,40 +34,68 @@ struct settling {
 	bool own;              /* this mount has written */
 };
 
+struct unsettling {
+	struct dfs_inode *inode;
+	struct measure m;
+	bool has_cleared; /* in this attempt, or in one that has met a conflict */
+};
+
+static bool
+counts_writers(const dfs_t *dfs)
+{
+	return dc_cont_has_feature(dfs->coh, FEAT_LEVEL_11);
+}
+
+static bool
+lacks_writers_flag(const dfs_t *dfs, const struct dfs_entry *e)
+{
+	return (e->flags & (E_SMALL | E_ARRAY_TIME | E_WRITERS)) == 0 && file_settles(e) &&
+	       counts_writers(dfs);
+}
+
 static int
 unsettle_fn(struct edit *ed, void *arg)
 {
-	const struct measure *m = arg;
+	struct unsettling *u = arg;
 
-	if ((ed->e.flags & E_SETTLED) == 0)
-		return EDIT_NOTHING;
+	if ((ed->e.flags & E_SETTLED) == 0) {
+		if ((u->inode->is_known_writer && !u->has_cleared) ||
+		    !lacks_writers_flag(ed->dfs, &ed->e))
+			return EDIT_NOTHING;
+		ed->e.flags |= E_WRITERS;
+		return 0;
+	}
 	ed->e.flags &= ~E_SETTLED;
-	if (ed->e.obj_hlc == 1 && m->changed != 0)
-		ed->e.obj_hlc = m->changed;
+	if (ed->e.obj_hlc == 1 && u->m.changed != 0)
+		ed->e.obj_hlc = u->m.changed;
+	u->has_cleared = u->inode->is_known_writer = true; /* for this mount's other threads */
 	return 0;
 }
 
 bool
 file_needs_unsettling(const dfs_t *dfs, const struct dfs_inode *inode)
 {
-	return atomic_load(&inode->open->settled) && !write_is_lent(dfs, inode);
+	return (atomic_load(&inode->open->settled) || !inode->is_known_writer) &&
+	       !write_is_lent(dfs, inode);
 }
 
 /* A time that was stored together with the data lacks the epoch of that. It must still hold if no
- * write follows. */
+ * write follows. A mount that delays writes is the only writer. */
 int
 file_unsettle(dfs_t *dfs, struct dfs_inode *inode)
 {
-	struct measure m = {0};
+	struct unsettling u = {.inode = inode};
 	struct dfs_entry e;
-	int rc;
+	int rc = 0;
 
 	if (!file_needs_unsettling(dfs, inode))
 		return 0;
 	e = inode_entry(inode);
-	if (e.obj_hlc == 1 && inode->delay == NULL)
-		(void)entry_measure(dfs, &e, &m);
-	rc = inode_edit(dfs, inode, 0, unsettle_fn, &m);
+	if ((e.flags & E_SETTLED) != 0 && e.obj_hlc == 1 && inode->delay == NULL)
+		(void)entry_measure(dfs, &e, &u.m);
+	if ((e.flags & E_SETTLED) != 0 || (inode->delay == NULL && lacks_writers_flag(dfs, &e)))
+		rc = inode_edit(dfs, inode, 0, unsettle_fn, &u);
+	inode->is_known_writer = rc == 0 && (e.flags & E_SMALL) == 0;
 	return no_room(rc) ? 0 : rc; /* a full pool must not keep anybody from truncating */
 }
 
@@ -90,11 +122,12 @@ stored_change_ns(const struct dfs_entry *e)
 }
 
 uint64_t
-last_write_ns(const struct dfs_entry *e, const struct measure *m, uint64_t wrote_ns)
+last_write_ns(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
+	      uint64_t wrote_ns)
 {
 	struct timespec changed;
 
-	return MAX(changed_since(e, m, &changed) ? ns_of_time(changed) : stored_change_ns(e),
+	return MAX(changed_since(dfs, e, m, &changed) ? ns_of_time(changed) : stored_change_ns(e),
 		   wrote_ns);
 }
 
@@ -122,6 +155,8 @@ settle_fn(struct edit *ed, void *arg)
 		if (time_after(s->time, e->ctime))
 			e->ctime = s->time;
 	}
+	if ((e->flags & E_ARRAY_TIME) != 0 && counts_writers(ed->dfs))
+		e->flags |= E_WRITERS;
 	e->flags = (e->flags & ~E_ARRAY_TIME) | E_SETTLED;
 	return 0;
 }
@@ -161,7 +196,7 @@ settle_from_write(dfs_t *dfs, struct dfs_inode *inode, uint64_t wrote_ns)
 	if (dc_clock_ns(true) > wrote_ns + LEASE_MS * MS_NS)
 		(void)inode_measure(dfs, inode); /* lost data must not fail the close */
 	inode_lock(inode);
-	s.time = time_of_ns(last_write_ns(&inode->e, &inode->measure, wrote_ns));
+	s.time = time_of_ns(last_write_ns(dfs, &inode->e, &inode->measure, wrote_ns));
 	inode_unlock(inode);
 	rc = inode_edit(dfs, inode, 0, settle_fn, &s);
 	return rc == EDIT_ARRAY ? settle_from_array(dfs, inode, true, false) : rc;

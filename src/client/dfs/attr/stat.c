@@ -31,7 +31,7 @@ emptied_before_rollback(dfs_t *dfs, const struct dfs_entry *e, const struct meas
 	uint64_t rollback_ns;
 	struct timespec t;
 
-	return m->size == 0 && changed_since(e, m, &t) &&
+	return m->size == 0 && changed_since(dfs, e, m, &t) &&
 	       dfs_rollback_time(dfs, &rollback_ns) == 0 && ns_of_time(t) < rollback_ns;
 }
 
@@ -126,7 +126,7 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 		wrote_ns = 0;
 	entry_to_stat(dfs, &e, &m, ret_st);
 	if (wrote_ns != 0)
-		stat_changed(ret_st, time_of_ns(last_write_ns(&e, &m, wrote_ns)));
+		stat_changed(ret_st, time_of_ns(last_write_ns(dfs, &e, &m, wrote_ns)));
 	if (S_ISREG(e.mode))
 		buffered_size_seen(inode, ret_st->st_size);
 }

@@ -323,6 +323,7 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 		daos_array_close(p.array, NULL);
 	}
 	if (rc == 0 && p.moves) {
+		inode->is_known_writer = true;
 		inode->open->moved_at = epoch;
 		inode->open->moved_len = p.len;
 	}
@@ -389,6 +390,8 @@ promote(dfs_t *dfs, struct dfs_inode *inode)
 		bool has_data = false;
 		int rc = inode_edit(dfs, inode, flags, promote_empty_fn, &has_data);
 
+		if (rc == 0)
+			inode->is_known_writer = true;
 		if (rc != EDIT_ARRAY || !has_data)
 			return rc == EDIT_ARRAY ? 0 : rc;
 		rc = promote_data(dfs, inode);

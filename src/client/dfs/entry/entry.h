@@ -108,9 +108,12 @@ void dirent_fill(struct dirent *d, const char *name, size_t len, const struct df
  * NULL if nobody has asked for them. */
 void entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
 		   struct stat *ret_st);
+/* Does E_SETTLED show that nobody has written since? */
+bool time_is_final(const dfs_t *dfs, const struct dfs_entry *e);
 /* Has the array or directory changed after the stored mtime? If so, *ret_time gets the time of that
  * change. */
-bool changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time);
+bool changed_since(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
+		   struct timespec *ret_time);
 /* Set the mtime, and advance the ctime to it. */
 void stat_changed(struct stat *st, struct timespec time);
 

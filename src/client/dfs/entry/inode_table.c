@@ -274,6 +274,8 @@ body_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const struc
 
 	if (S_ISLNK(e->mode) && body != NULL && inode->target == NULL)
 		inode->target = strndup((const char *)body, e->body_len);
+	if ((e->flags & E_SETTLED) != 0)
+		inode->is_known_writer = false;
 	if (o == NULL)
 		return;
 	if (inode->dfs->serves && (e->flags & E_SMALL) != 0 && body != NULL)

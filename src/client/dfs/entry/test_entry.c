@@ -26,6 +26,10 @@ static const uint8_t dense[DFS_INODE_BYTES] = {
 static const uint8_t array_time[DFS_INODE_BYTES] = {
     0xa4, 0x81, [4] = 7, [12] = 9, [20] = 1, [28] = 2, [88] = 1, [91] = 4, [92] = 1, [112] = 6};
 
+/* The same file after several clients have written it. */
+static const uint8_t writers[DFS_INODE_BYTES] = {
+    0xa4, 0x81, [4] = 7, [12] = 9, [20] = 1, [28] = 2, [88] = 1, 2, 8, [92] = 1, [112] = 6};
+
 /* The small file after chattr +i, and after chattr +a. */
 static const uint8_t immutable[DFS_INODE_BYTES] = {
     0xa4,     0x81,     [4] = 7,     [12] = 9, [20] = 1, [28] = 2,
@@ -60,6 +64,7 @@ stored_samples(void **state)
 	sample_check(exported, E_EXPORTED, 0);
 	sample_check(dense, E_DELAYED | E_DENSE, 0);
 	sample_check(array_time, E_ARRAY_TIME, 0);
+	sample_check(writers, E_SETTLED | E_WRITERS, 0);
 	sample_check(immutable, E_SMALL | E_IMMUTABLE, 5);
 	sample_check(append_only, E_SMALL | E_APPEND, 5);
 	sample_check(linkable, E_SMALL | E_LINKABLE, 5);

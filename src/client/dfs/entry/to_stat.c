@@ -8,10 +8,19 @@
 
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
 
+/* An obj_hlc of 1 lacks the epoch of the data that was stored with the time. */
 bool
-changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time)
+time_is_final(const dfs_t *dfs, const struct dfs_entry *e)
 {
-	if (m->changed <= e->obj_hlc || (e->flags & E_SETTLED) != 0)
+	return (e->flags & E_SETTLED) != 0 &&
+	       ((e->flags & E_WRITERS) == 0 || dfs->epoch != 0 || e->obj_hlc == 1);
+}
+
+bool
+changed_since(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
+	      struct timespec *ret_time)
+{
+	if (m->changed <= e->obj_hlc || time_is_final(dfs, e))
 		return false;
 	if ((e->flags & E_STAMPED) != 0)
 		*ret_time = time_of_ns(m->changed);
@@ -56,7 +65,7 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 			    ckd_mul(&used, m->chunk_nr, st->st_blksize) || used > m->size)
 				used = m->size;
 		}
-		if (changed_since(e, m, &t))
+		if (changed_since(dfs, e, m, &t))
 			stat_changed(st, t);
 	}
 	st->st_blocks = (blkcnt_t)(used / BLOCK_BYTES + (used % BLOCK_BYTES != 0));

@@ -402,6 +402,7 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 		rc = obj_of_new(dfs, c, flags, &obj);
 	if (rc == 0 && obj != NULL && S_ISREG(c->e.mode)) {
 		c->opened = obj->inode;
+		obj->inode->is_known_writer = (c->e.flags & E_SMALL) == 0;
 		rc = file_begin(obj, c->what.delayer != 0);
 	}
 	if (rc == 0 && c->opened != NULL && (c->e.flags & (E_SMALL | E_DELAYED)) == 0)

@@ -98,7 +98,7 @@ is_unchanged(struct getting *g)
 	struct dfs_entry now;
 	struct measure m;
 
-	if ((e->flags & E_SETTLED) == 0)
+	if (!time_is_final(g->dfs, e))
 		return entry_measure(g->dfs, e, &m) == 0 && m.size == g->m.size &&
 		       m.changed == g->m.changed;
 	return entry_read(g->slot, DAOS_TX_NONE, NULL, &now) == 0 && same_oid(now.oid, e->oid) &&
@@ -115,7 +115,7 @@ array_get(struct getting *g, uint8_t **ret_data)
 	int rc;
 
 	g->m = (struct measure){.chunk_nr = UINT32_MAX};
-	if (g->ask->size_of != NULL && g->attr.len > 0 && (e->flags & E_SETTLED) != 0)
+	if (g->ask->size_of != NULL && g->attr.len > 0 && time_is_final(g->dfs, e))
 		g->m.size = g->ask->size_of((char *)g->attr.buf + 1, e);
 	*ret_data = daos_handle_is_valid(g->th) ? array_read(g, g->th, g->m.size + 1) : NULL;
 	g->is_measured = true;
